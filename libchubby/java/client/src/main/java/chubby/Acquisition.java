@@ -10,8 +10,8 @@ import java.util.concurrent.TimeoutException;
 /**
  * The way to one grant: Open, Acquire, and the wait. It begins again if its session expires, its
  * node is deleted, or the grant is lost before the caller has it. It needs no thread, because each
- * answer starts the next step, with the monitor of the cell. For an ephemeral lock, the Open
- * contains the Acquire. If a step throws, the attempt is closed and begins again too.
+ * answer starts the next step on the owner. For an ephemeral lock, the Open contains the Acquire.
+ * If a step throws, the attempt is closed and begins again too.
  */
 final class Acquisition extends Recoverable {
     private static final Duration PROBE_INTERVAL = Duration.ofMillis(250);
@@ -28,7 +28,7 @@ final class Acquisition extends Recoverable {
     private Handle handle;
     private boolean isQueued;
     private boolean usesSpares;
-    private boolean isCancelled;
+    private volatile boolean isCancelled;
     /** Completes when the cell has queued the request, or the result is known. */
     private final CompletableFuture<Void> verdict = new CompletableFuture<>();
     /** The future that the application has, or null. */
@@ -49,15 +49,22 @@ final class Acquisition extends Recoverable {
         return acquisition;
     }
 
+    /** For a caller that awaits the result. It waits here only if the session has to be started. */
     Acquisition start() {
-        synchronized (cell) {
-            try {
-                begin();
-            } catch (Throwable e) {
-                cancel();
-                throw e;
-            }
-            return this;
+        if (cell.liveSession() != null) {
+            cell.owner.advance(this);
+        } else {
+            cell.run(this::beginOrCancel);
+        }
+        return this;
+    }
+
+    private void beginOrCancel() {
+        try {
+            begin();
+        } catch (Throwable e) {
+            cancel();
+            throw e;
         }
     }
 
@@ -69,7 +76,8 @@ final class Acquisition extends Recoverable {
                 cancel();
             }
         });
-        start();
+        // Waiting for the owner keeps a fast caller from filling its queue.
+        cell.run(this::beginOrCancel);
         return shown;
     }
 
@@ -96,21 +104,27 @@ final class Acquisition extends Recoverable {
             try {
                 step.accept(answer, failure);
             } catch (Throwable e) {
-                cell.threads.recoverLater(this, e);
+                cell.owner.recoverLater(this, e);
             }
         };
     }
 
     @Override
     void recover() {
-        synchronized (cell) {
-            if (!isCancelled && !result.isDone()) {
-                failed(new ChubbyException(ErrorCode.LOCK_LOST, "the attempt failed locally"));
-                return;
+        if (isCancelled) {
+            if (handle != null) {
+                handle.close();
             }
-            // This keeps an existing result, and wakes the waiters that were not reached.
+            result.cancel(false);
+            verdict.complete(null);
+        } else if (result.isDone()) {
+            // This keeps the result, and wakes the waiters that were not reached.
             result.cancel(false);
             publish();
+        } else if (handle == null) {
+            begin();
+        } else {
+            failed(new ChubbyException(ErrorCode.LOCK_LOST, "the attempt failed locally"));
         }
     }
 
@@ -133,18 +147,8 @@ final class Acquisition extends Recoverable {
 
     /** Leaves the queue, or gives a grant back that the caller has not taken. */
     void cancel() {
-        synchronized (cell) {
-            isCancelled = true;
-            if (handle != null) {
-                handle.close();
-            }
-            try {
-                result.cancel(false);
-                verdict.complete(null);
-            } catch (Throwable e) {
-                cell.threads.recoverLater(this, e);
-            }
-        }
+        isCancelled = true;
+        cell.owner.advance(this);
     }
 
     /** Returns null only if the cell has said that the lock is taken. */
@@ -170,21 +174,32 @@ final class Acquisition extends Recoverable {
             try {
                 return deadline.await(result);
             } catch (TimeoutException e) {
-                synchronized (cell) {
-                    if (result.isDone()) {
-                        continue;
-                    }
-                    // An attempt that has just begun again, as after the deletion of an ephemeral
-                    // node, has already waited in the queue.
-                    boolean wasTaken = isQueued || verdict.isDone()
-                            && handle.session.state() == ConnectionState.CONNECTED;
-                    if (!wasTaken || handle.session.isOverdue()) {
-                        throw handle.session.unavailable();
-                    }
+                if (cell.call(this::isTaken)) {
                     return null;
                 }
             }
         }
+    }
+
+    /** Judges a timeout. Returns false if there is a result, and throws if the cell is silent. */
+    private boolean isTaken() {
+        if (result.isDone()) {
+            return false;
+        }
+        Session session = session();
+        // An attempt that has just begun again, as after the deletion of an ephemeral node, has
+        // already waited in the queue.
+        boolean wasTaken =
+                isQueued || verdict.isDone() && session.state() == ConnectionState.CONNECTED;
+        if (!wasTaken || handle.session.isOverdue()) {
+            throw session.unavailable();
+        }
+        return true;
+    }
+
+    /** There is no handle yet if a full heap has delayed the start. */
+    private Session session() {
+        return handle != null ? handle.session : cell.session();
     }
 
     /**
@@ -201,14 +216,12 @@ final class Acquisition extends Recoverable {
                         .await(verdict);
                 return;
             } catch (TimeoutException e) {
-                synchronized (cell) {
-                    if (deadline.hasPassed()
-                            && (latest.hasPassed() || !handle.session.isResponsive(beganMs))) {
-                        return;
-                    }
-                    if (next.hasPassed()) {
-                        handle.session.probe();
-                    }
+                if (deadline.hasPassed() && (latest.hasPassed()
+                        || !cell.call(() -> session().isResponsive(beganMs)))) {
+                    return;
+                }
+                if (next.hasPassed()) {
+                    cell.run(() -> session().probe());
                 }
             }
         }
@@ -304,7 +317,7 @@ final class Acquisition extends Recoverable {
                 publish();
             }
         } catch (Throwable e) {
-            cell.threads.recoverLater(this, e);
+            cell.owner.recoverLater(this, e);
         }
     }
 

@@ -13,7 +13,7 @@ import java.util.TreeSet;
 
 /**
  * The calls of a session. Each is sent until a master has answered it, and a change keeps its
- * number meanwhile. Everything here runs with the monitor of the cell.
+ * number meanwhile. Everything here runs on the owner, unless it says otherwise.
  */
 final class Calls {
     /** The cell remembers the answers to so many numbers. */
@@ -39,7 +39,7 @@ final class Calls {
     final class Call extends Recoverable {
         final Request request;
         /** Nobody is waiting for this held call, so it may end with {@link Calls#CANCELLED}. */
-        boolean isIdle;
+        volatile boolean isIdle;
         private final Outcome outcome;
         private long number;
         /** Number of times that it was sent and may have arrived. */
@@ -52,6 +52,8 @@ final class Calls {
         /** The thread that waits for the answer, or null. */
         private Thread caller;
         private Deadline deadline;
+        private boolean wasStarted;
+        private volatile boolean isAbandoned;
         private ServerEnvelope answer;
         private ChubbyException failure;
 
@@ -70,12 +72,17 @@ final class Calls {
 
         /** Tells whether the caller will abandon this call as soon as its thread runs. */
         private boolean isUnwanted() {
-            return caller != null && (caller.isInterrupted() || deadline.hasPassed());
+            return isAbandoned
+                    || caller != null && (caller.isInterrupted() || deadline.hasPassed());
         }
 
         @Override
         void recover() {
-            synchronized (session.cell) {
+            if (isAbandoned) {
+                forget(this);
+            } else if (!wasStarted) {
+                start(this);
+            } else {
                 outcome.accept(answer, failure);
             }
         }
@@ -100,24 +107,39 @@ final class Calls {
      * throws, the call was not started.
      */
     Call start(Request request, Outcome outcome) {
-        return startFor(null, null, request, outcome);
+        return start(new Call(request, outcome));
     }
 
-    /** Starts a call that is not sent or resent after its caller's interrupt or deadline. */
-    Call startFor(Thread caller, Deadline deadline, Request request, Outcome outcome) {
+    /**
+     * Enqueues a call from another thread. It is not sent or resent after that thread's interrupt
+     * or deadline.
+     */
+    Call submit(Request request, Deadline deadline, Outcome outcome) {
         Call call = new Call(request, outcome);
-        call.caller = caller;
+        call.caller = Thread.currentThread();
         call.deadline = deadline;
+        session.cell.owner.advance(call);
+        return call;
+    }
+
+    /** Gives up a call from any thread, even while the heap is full. */
+    void abandon(Call call) {
+        call.isAbandoned = true;
+        session.cell.owner.advance(call);
+    }
+
+    private Call start(Call call) {
         try {
             open.add(call);
         } catch (Throwable e) {
             open.remove(call);
             throw e;
         }
+        call.wasStarted = true;
         if (session.ended != null) {
             finish(call, null, session.ended);
         } else if (session.readyLink() == null) {
-            session.cell.notifyAll();
+            session.wake();
         } else {
             send(call);
         }
@@ -139,7 +161,7 @@ final class Calls {
     }
 
     /** Withdraws a call, and makes sure that it does not leave with a later batch. */
-    void abandon(Call call) {
+    private void forget(Call call) {
         withdraw(call);
         try {
             beyondWindow.remove(call);
@@ -321,7 +343,7 @@ final class Calls {
             } catch (Throwable e) {
                 call.answer = answer;
                 call.failure = failure;
-                session.cell.threads.recoverLater(call, e);
+                session.cell.owner.recoverLater(call, e);
             }
         }
     }

@@ -11,8 +11,12 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
+import java.util.function.Supplier;
 
-/** A client's use of one cell: one session after the other. Its monitor guards them. */
+/**
+ * A client's use of one cell: one session after the other. Their state belongs to the
+ * {@link Owner}. Other threads enqueue tasks, and read only final and volatile fields.
+ */
 final class Cell {
     private static final int ENDPOINTS_MAX = 256;
     private static final int PING_RETRY_MS = 50;
@@ -21,19 +25,20 @@ final class Cell {
 
     final Settings settings;
     final Threads threads;
+    final Owner owner;
     final String name;
     volatile Route route;
     boolean hasLoadedGrpc;
     boolean isLoadingGrpc;
     volatile boolean wasReached;
-    boolean isClosed;
+    volatile boolean isClosed;
     /** The cell to which all given servers were found to belong. */
     ByteString surveyedId;
     /** The claims whose random id the application has not received yet. */
     final Set<ClaimCall> pendingClaims = new HashSet<>();
 
     private final Map<String, Endpoint> endpoints = new HashMap<>();
-    private Session session;
+    private volatile Session session;
 
     /** Steps that use one session, and may be repeated in the next one. */
     interface Steps<T> {
@@ -44,6 +49,7 @@ final class Cell {
         this.settings = settings;
         this.threads = threads;
         this.name = name;
+        owner = threads.owner;
     }
 
     static ChubbyException closed() {
@@ -65,9 +71,22 @@ final class Cell {
         return name.equals("local") ? "" : name;
     }
 
+    /** Runs a task on the owner, and waits for it. */
+    void run(Runnable task) {
+        owner.call(() -> {
+            task.run();
+            return null;
+        });
+    }
+
+    /** Runs a task on the owner, and returns its result. */
+    <T> T call(Supplier<T> task) {
+        return owner.call(task);
+    }
+
     /** Runs a step of the session later. If it throws, the session reconnects. */
-    Future<?> later(long delayMs, Runnable step) {
-        return threads.later(delayMs, this, () -> {
+    Owner.Timer later(long delayMs, Runnable step) {
+        return owner.later(delayMs, () -> {
             try {
                 step.run();
             } catch (Throwable e) {
@@ -76,13 +95,20 @@ final class Cell {
         });
     }
 
-    synchronized void failed(Throwable cause) {
+    void failed(Throwable cause) {
         if (session != null) {
             session.failed(cause);
         }
     }
 
-    synchronized Endpoint endpoint(String address) {
+    /** Makes a search for the master look at its state again. */
+    void wake() {
+        if (session != null) {
+            session.wake();
+        }
+    }
+
+    Endpoint endpoint(String address) {
         if (endpoints.size() >= ENDPOINTS_MAX) {
             endpoints.clear();
         }
@@ -93,7 +119,19 @@ final class Cell {
         return Deadline.after(settings.callTimeout);
     }
 
-    synchronized Session session() {
+    /** Returns the current session, or null if it has ended or the client is closed. */
+    Session liveSession() {
+        Session current = session;
+        return isClosed || current == null || current.ended != null ? null : current;
+    }
+
+    /** Returns the current session, and starts one if necessary. Any thread may call this. */
+    Session session() {
+        Session live = liveSession();
+        return live != null ? live : call(this::ensureSession);
+    }
+
+    private Session ensureSession() {
         if (isClosed) {
             throw closed();
         }
@@ -106,15 +144,16 @@ final class Cell {
         return session;
     }
 
-    synchronized boolean isInUse() {
+    boolean isInUse() {
         return session != null;
     }
 
-    synchronized ConnectionState state() {
+    ConnectionState state() {
         if (isClosed) {
             return ConnectionState.CLOSED;
         }
-        return session == null ? ConnectionState.IDLE : session.state();
+        Session current = session;
+        return current == null ? ConnectionState.IDLE : current.state();
     }
 
     /** Waits until the server of the session confirms that it is the master. */
@@ -140,7 +179,7 @@ final class Cell {
     }
 
     /** All locks count as lost before the cell hears that they are free. */
-    synchronized Future<?> beginClose() {
+    Future<?> beginClose() {
         CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
         List.copyOf(pendingClaims).forEach(ClaimCall::abandon);
         isClosed = true;
@@ -153,7 +192,7 @@ final class Cell {
     }
 
     /** Leaves all queues, and marks the held locks as lost without releasing them. */
-    synchronized Future<?> beginAbandon() {
+    Future<?> beginAbandon() {
         List<CompletableFuture<Void>> closing = new ArrayList<>();
         List.copyOf(pendingClaims).forEach(ClaimCall::abandon);
         isClosed = true;
@@ -169,7 +208,7 @@ final class Cell {
         return CompletableFuture.allOf(closing.toArray(CompletableFuture<?>[]::new));
     }
 
-    synchronized void finishClose() {
+    void finishClose() {
         if (session != null) {
             session.end(closed());
         }

@@ -660,9 +660,10 @@ public final class ChubbyClient implements AutoCloseable {
             }
             Deadline deadline = Deadline.after(CLOSE_TIME);
             List<Cell> all = cells.values().stream().distinct().toList();
-            all.stream().map(inUse.isEmpty() ? Cell::beginClose : Cell::beginAbandon).toList()
+            threads.owner.call(() -> all.stream()
+                    .map(inUse.isEmpty() ? Cell::beginClose : Cell::beginAbandon).toList())
                     .forEach(step -> Lifecycle.await(step, deadline));
-            all.forEach(Cell::finishClose);
+            all.forEach(cell -> cell.run(cell::finishClose));
             inUse.forEach(lock -> Threads.LOG.log(WARNING, "the work on " + lock + " did not stop "
                     + "in time, so the client's locks are left to expire: check isActive() more "
                     + "often, or raise stopTimeout"));

@@ -11,7 +11,7 @@ import java.util.UUID;
 
 /**
  * One call that acquires, extends or releases a claim. A session only carries its requests, so the
- * call continues with the same id in the next session. The monitor of the cell guards the fields.
+ * call continues with the same id in the next session. Only the owner changes the fields.
  */
 final class ClaimCall {
     private static final int ID_MAX_BYTES = 128;
@@ -21,7 +21,7 @@ final class ClaimCall {
     private final Cell cell;
     private final String path;
     private final String id;
-    private int sendings;
+    private volatile int sendings;
     private long sentMs;
     private long sentUnixMs;
     private boolean isAbandoned;
@@ -77,33 +77,31 @@ final class ClaimCall {
     /** Releases a random id after a failure, because nobody else could. */
     private Claim awaitOrAbandon(Wire.ClaimRequest.Builder request, Deadline end)
             throws InterruptedException {
+        boolean isSettled = false;
         try {
-            synchronized (cell) {
-                cell.pendingClaims.add(this);
-            }
+            cell.run(() -> cell.pendingClaims.add(this));
             Claim claim = await(request, end);
-            synchronized (cell) {
+            isSettled = cell.call(() -> {
                 if (isAbandoned) {
                     throw Cell.closed();
                 }
-                if (claim != null || request.getTryOnly() && sendings == 1) {
-                    cell.pendingClaims.remove(this);
-                }
-            }
+                return (claim != null || request.getTryOnly() && sendings == 1)
+                        && cell.pendingClaims.remove(this);
+            });
             return claim;
         } finally {
-            abandon();
+            if (!isSettled) {
+                cell.run(this::abandon);
+            }
         }
     }
 
     /** Starts the release of a pending claim, and does not wait for it. */
     void abandon() {
-        synchronized (cell) {
-            if (cell.pendingClaims.remove(this)) {
-                isAbandoned = true;
-                if (sendings > 0 && !cell.isClosed) {
-                    cell.session().calls.start(unclaim(), (answer, failure) -> { });
-                }
+        if (cell.pendingClaims.remove(this)) {
+            isAbandoned = true;
+            if (sendings > 0 && !cell.isClosed) {
+                cell.session().calls.start(unclaim(), (answer, failure) -> { });
             }
         }
     }
@@ -185,9 +183,7 @@ final class ClaimCall {
     }
 
     private Claim granted(Wire.ClaimReply reply, boolean wasHeld) {
-        synchronized (cell) {
-            return new Claim(path, id, reply, sentMs, sentUnixMs, wasHeld && sendings == 1);
-        }
+        return new Claim(path, id, reply, sentMs, sentUnixMs, wasHeld && sendings == 1);
     }
 
     private Wire.ServerEnvelope ask(Request request, Deadline deadline)
@@ -195,18 +191,16 @@ final class ClaimCall {
         try {
             return cell.ask(request, deadline);
         } catch (ChubbyException e) {
-            synchronized (cell) {
-                if (cell.isClosed) {
-                    throw Cell.closed();
-                } else if (e.code() == ErrorCode.UNIMPLEMENTED) {
-                    throw new ChubbyException(e.code(), "the cell does not support claims yet: "
-                            + "upgrade all replicas, and run `chubby upgrade finish`", e);
-                } else if (e.code() == ErrorCode.UNAVAILABLE && sendings > 0) {
-                    throw new ChubbyException(ErrorCode.OUTCOME_UNKNOWN, "the request was sent, "
-                            + "but no answer came; it is safe to repeat the call", e);
-                }
-                throw e;
+            if (cell.isClosed) {
+                throw Cell.closed();
+            } else if (e.code() == ErrorCode.UNIMPLEMENTED) {
+                throw new ChubbyException(e.code(), "the cell does not support claims yet: "
+                        + "upgrade all replicas, and run `chubby upgrade finish`", e);
+            } else if (e.code() == ErrorCode.UNAVAILABLE && sendings > 0) {
+                throw new ChubbyException(ErrorCode.OUTCOME_UNKNOWN, "the request was sent, "
+                        + "but no answer came; it is safe to repeat the call", e);
             }
+            throw e;
         }
     }
 }

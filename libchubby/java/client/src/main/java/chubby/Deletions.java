@@ -15,7 +15,7 @@ import java.util.List;
  */
 final class Deletions {
     private final Session session;
-    /** The paths that are being deleted. The monitor of the cell guards this list. */
+    /** The paths that are being deleted. This list belongs to the owner. */
     private final List<String> pending = new ArrayList<>();
 
     Deletions(Session session) {
@@ -43,15 +43,9 @@ final class Deletions {
     /** Returns false if the node does not exist. The guard may be null. */
     boolean delete(String path, FencedLock guard, Deadline deadline) throws InterruptedException {
         Ending ending = new Ending(path);
-        synchronized (session.cell) {
-            pending.add(path);
-        }
         boolean mayBeDeleted = false;
         try {
-            List<Handle> holds;
-            synchronized (session.cell) {
-                holds = handlesOf(path).stream().filter(Handle::isHeldByApplication).toList();
-            }
+            List<Handle> holds = session.cell.call(ending::begin);
             if (!holds.isEmpty()) {
                 refuseIfNotEmpty(path, deadline);
                 giveUp(holds, path, guard);
@@ -66,11 +60,7 @@ final class Deletions {
             return false;
         } finally {
             ending.mayBeDeleted = mayBeDeleted;
-            try {
-                ending.recover();
-            } catch (Throwable e) {
-                session.cell.threads.recoverLater(ending, e);
-            }
+            session.cell.owner.advance(ending);
         }
     }
 
@@ -78,25 +68,30 @@ final class Deletions {
     private final class Ending extends Recoverable {
         private final String path;
         private boolean mayBeDeleted;
-        private boolean isPending = true;
+        private boolean isPending;
 
         Ending(String path) {
             this.path = path;
         }
 
+        /** Starts to withhold grants, and returns those that the application has. */
+        List<Handle> begin() {
+            pending.add(path);
+            isPending = true;
+            return handlesOf(path).stream().filter(Handle::isHeldByApplication).toList();
+        }
+
         @Override
         void recover() {
-            synchronized (session.cell) {
-                if (isPending) {
-                    if (mayBeDeleted) {
-                        // An acquisition starts again if its grant is lost before it is delivered.
-                        handlesOf(path).forEach(Deletions::lose);
-                    }
-                    pending.remove(path);
-                    isPending = false;
+            if (isPending) {
+                if (mayBeDeleted) {
+                    // An acquisition starts again if its grant is lost before it is delivered.
+                    handlesOf(path).forEach(Deletions::lose);
                 }
-                handlesOf(path).forEach(Handle::deliver);
+                pending.remove(path);
+                isPending = false;
             }
+            handlesOf(path).forEach(Handle::deliver);
         }
     }
 
@@ -116,14 +111,14 @@ final class Deletions {
     }
 
     private void giveUp(List<Handle> holds, String path, FencedLock guard) {
-        boolean isSurprising;
-        synchronized (session.cell) {
+        boolean isSurprising = session.cell.call(() -> {
             if (guard != null && holds.contains(guard.handle)) {
                 guard.endOnPurpose();
             }
-            isSurprising = holds.stream().anyMatch(Handle::isHeldByApplication);
+            boolean hasHolder = holds.stream().anyMatch(Handle::isHeldByApplication);
             holds.forEach(Deletions::lose);
-        }
+            return hasHolder;
+        });
         if (isSurprising) {
             Threads.LOG.log(WARNING, "deleting " + path + " takes its lock from a holder in this "
                     + "client: use an ephemeral lock, or deleteIfUnused()");
@@ -135,9 +130,7 @@ final class Deletions {
     }
 
     boolean deleteIfUnused(String path, Deadline deadline) throws InterruptedException {
-        synchronized (session.cell) {
-            session.spares.close(path);
-        }
+        session.cell.run(() -> session.spares.close(path));
         Handle handle = null;
         try {
             handle = Handle.open(session,

@@ -9,9 +9,9 @@ import java.util.stream.Stream;
 
 /**
  * The socket addresses of one server. Its name is resolved in the background, and the last answer
- * is kept, so a failure of DNS does not use up the lease. The monitor of the cell guards this.
+ * is kept, so a failure of DNS does not use up the lease. It belongs to the owner.
  */
-final class Endpoint {
+final class Endpoint extends Recoverable {
     private static final int REFRESH_MAX_MS = 1000;
     /** How long a connection waits for a lookup if an earlier answer is known. */
     private static final int PATIENCE_MS = 200;
@@ -41,7 +41,7 @@ final class Endpoint {
         }
     }
 
-    /** Starts a lookup unless there was a recent one. The cell is notified when it ends. */
+    /** Starts a lookup unless there was a recent one. The search is woken when it ends. */
     void refresh(long nowMs) {
         if (isName && !isResolving && nowMs >= refreshAtMs) {
             boolean isFirst = refreshAtMs == 0;
@@ -76,17 +76,19 @@ final class Endpoint {
         try {
             String host = Route.hostOf(address);
             List<InetAddress> found = isFirst ? HostLookup.cached(host) : HostLookup.current(host);
-            synchronized (cell) {
-                learn(found);
-            }
+            cell.run(() -> learn(found));
         } finally {
-            synchronized (cell) {
-                isResolving = false;
-                refreshAtMs = Deadline.nowMs()
-                        + Math.min(REFRESH_MAX_MS, cell.settings.lease.toMillis() / 12);
-                cell.notifyAll();
-            }
+            cell.owner.advance(this);
         }
+    }
+
+    /** Ends a lookup, however it went. */
+    @Override
+    void recover() {
+        isResolving = false;
+        refreshAtMs = Deadline.nowMs()
+                + Math.min(REFRESH_MAX_MS, cell.settings.lease.toMillis() / 12);
+        cell.wake();
     }
 
     /** New addresses go first, and the others keep their order. */

@@ -77,7 +77,7 @@ final class EventLoop extends SingleThreadIoEventLoop {
                 return;
             } catch (Throwable e) {
                 failed(e);
-                LockSupport.parkNanos(Timer.RECOVERY_PAUSE_NS);
+                LockSupport.parkNanos(Owner.RECOVERY_PAUSE_NS);
             }
         }
     }

@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * One grant of a lock. It belongs to no thread, and it is not reentrant: a second call for the
@@ -18,16 +19,20 @@ import java.util.concurrent.CompletionStage;
 public final class FencedLock implements AutoCloseable {
     private static final Duration RELEASE_TIME = Duration.ofSeconds(3);
     private static final Duration ACTIONS_TIME = Duration.ofSeconds(1);
+    private static final int OPEN = 0;
+    private static final int RELEASED = 1;
+    private static final int LOST = 2;
 
     final Handle handle;
     /** The file that names a leader, or null. */
-    Handle announcement;
+    volatile Handle announcement;
 
     private final String path;
     private final Cell cell;
     private CompletableFuture<String> lost;
-    private boolean wasReleased;
-    private boolean isClosed;
+    /** Decided once, so all threads agree whether the release or a loss came first. */
+    private final AtomicInteger fate = new AtomicInteger(OPEN);
+    private volatile boolean isClosed;
     private List<Runnable> listeners;
     /** Completes when the actions of {@link #whenLost} have run. Null if there are none. */
     private volatile CompletableFuture<Void> actionsDone;
@@ -82,9 +87,7 @@ public final class FencedLock implements AutoCloseable {
      * @return false, and then for ever, if the lock may be lost or was closed
      */
     public boolean isHeld() {
-        synchronized (cell) {
-            return handle.checkHeld();
-        }
+        return fate.get() == OPEN && handle.isHeld();
     }
 
     /**
@@ -99,10 +102,10 @@ public final class FencedLock implements AutoCloseable {
      * @return a stage with the reason, which is cancelled if the lock is closed before a loss
      */
     public CompletionStage<String> whenLost() {
-        synchronized (cell) {
+        return cell.call(() -> {
             if (lost == null) {
                 CompletableFuture<String> stage = new CompletableFuture<>();
-                if (isHeld()) {
+                if (handle.checkHeld() && !wasReleased()) {
                     actionsDone = new CompletableFuture<>();
                     addListener(() -> runActions(stage));
                 } else {
@@ -111,7 +114,7 @@ public final class FencedLock implements AutoCloseable {
                 lost = stage;
             }
             return lost.minimalCompletionStage();
-        }
+        });
     }
 
     /**
@@ -124,27 +127,32 @@ public final class FencedLock implements AutoCloseable {
      * @throws IllegalStateException if another thread has already called this method
      */
     public FencedLock interruptOnLoss() {
-        synchronized (cell) {
-            if (isClosed) {
-                return this;
-            } else if (interrupt == null) {
-                interrupt = new LossInterrupt();
-                addListener(() -> {
-                    if (!wasReleased()) {
-                        interrupt.send();
-                    }
-                });
-            } else if (interrupt.thread != Thread.currentThread()) {
-                throw new IllegalStateException(this + " already interrupts the thread "
-                        + interrupt.thread.getName() + ": use whenLost() for other threads");
-            }
-            return this;
+        LossInterrupt own = new LossInterrupt();
+        cell.run(() -> interruptOnLoss(own));
+        return this;
+    }
+
+    private void interruptOnLoss(LossInterrupt own) {
+        if (isClosed) {
+            return;
+        }
+        if (interrupt == null) {
+            interrupt = own;
+            addListener(() -> {
+                // A close() on another thread may have missed the new interrupt.
+                if (!isClosed && !wasReleased()) {
+                    own.send();
+                }
+            });
+        } else if (interrupt.thread != own.thread) {
+            throw new IllegalStateException(this + " already interrupts the thread "
+                    + interrupt.thread.getName() + ": use whenLost() for other threads");
         }
     }
 
     /** Runs the listener on a worker once the lock is lost or released, and again if it throws. */
     void addListener(Runnable listener) {
-        synchronized (cell) {
+        cell.run(() -> {
             if (listeners == null) {
                 Runnable onLoss = this::startListeners;
                 cell.threads.reserveForSignals();
@@ -152,16 +160,14 @@ public final class FencedLock implements AutoCloseable {
                 handle.onLoss = onLoss;
             }
             listeners.add(listener);
-            if (!isHeld()) {
+            if (!handle.checkHeld()) {
                 startListeners();
             }
-        }
+        });
     }
 
     void removeListener(Runnable listener) {
-        synchronized (cell) {
-            listeners.remove(listener);
-        }
+        cell.run(() -> listeners.remove(listener));
     }
 
     /** A listener stays in the list until it is started, so this can be retried after an Error. */
@@ -174,10 +180,10 @@ public final class FencedLock implements AutoCloseable {
     }
 
     private void runActions(CompletableFuture<String> stage) {
-        if (!wasReleased) {
+        if (!wasReleased()) {
             // A stage runs each action once and swallows its OutOfMemoryError, so the application
             // would never hear of the loss. If this throws instead, it is retried.
-            Timer.requireHeadroom();
+            Owner.requireHeadroom();
         }
         actionsThread = Thread.currentThread();
         try {
@@ -188,10 +194,10 @@ public final class FencedLock implements AutoCloseable {
     }
 
     private void settle(CompletableFuture<String> stage) {
-        if (wasReleased) {
+        if (wasReleased()) {
             stage.cancel(false);
         } else {
-            stage.complete(handle.loss);
+            stage.complete(handle.whyLost());
         }
     }
 
@@ -259,9 +265,7 @@ public final class FencedLock implements AutoCloseable {
             if (e.code() != ErrorCode.LOCK_LOST && e.code() != ErrorCode.SESSION_EXPIRED) {
                 throw e;
             }
-            synchronized (cell) {
-                handle.lose("the cell refused a change that the lock guarded");
-            }
+            cell.run(() -> handle.lose("the cell refused a change that the lock guarded"));
             throw notHeld(e);
         }
     }
@@ -277,30 +281,33 @@ public final class FencedLock implements AutoCloseable {
                 + this + " is no longer held: acquire it again", cause);
     }
 
-    /** Ends the hold without reporting a loss. Called with the monitor of the cell. */
+    /** Ends the hold without reporting a loss. Called on the owner. */
     void endOnPurpose() {
-        wasReleased |= isHeld();
+        markReleased();
         handle.lose("the holder deleted the lock's node");
     }
 
+    private void markReleased() {
+        fate.compareAndSet(OPEN, handle.isHeld() ? RELEASED : LOST);
+    }
+
     boolean wasReleased() {
-        synchronized (cell) {
-            return wasReleased;
+        if (!handle.isHeld()) {
+            fate.compareAndSet(OPEN, LOST);
         }
+        return fate.get() == RELEASED;
     }
 
     CompletableFuture<Void> release() {
+        isClosed = true;
         if (interrupt != null) {
             interrupt.cancel();
         }
-        synchronized (cell) {
-            isClosed = true;
-            wasReleased |= isHeld();
-            if (announcement != null) {
-                announcement.close();
-            }
-            return handle.close();
+        markReleased();
+        if (announcement != null) {
+            announcement.close();
         }
+        return handle.close();
     }
 
     /**

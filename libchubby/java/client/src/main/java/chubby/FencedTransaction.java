@@ -53,12 +53,12 @@ final class FencedTransaction {
             return result;
         } finally {
             cleanUp();
-            lock.removeListener(onLoss);
             // After this, no cancellation can reach the next user of a pooled connection.
             synchronized (this) {
                 isOver = true;
                 notifyAll();
             }
+            lock.removeListener(onLoss);
         }
     }
 

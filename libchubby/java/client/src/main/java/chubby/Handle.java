@@ -9,8 +9,7 @@ import java.util.concurrent.TimeoutException;
 /**
  * An open node. Each attempt to take a lock has a Handle of its own, so closing it is the only way
  * back: from a grant, from the queue, and from a call whose answer has not come yet. The cell's
- * handle may then pass to another Handle: see {@link SpareHandles}. The monitor of the cell guards
- * it.
+ * handle may then pass to another Handle: see {@link SpareHandles}. It belongs to the owner.
  */
 final class Handle extends Recoverable {
     /** A constant exists before it is needed, whereas a literal is allocated at its first use. */
@@ -29,7 +28,7 @@ final class Handle extends Recoverable {
     String lockPath;
     Wire.Grant grant;
     /** Why the lock is not held any more, or null. */
-    String loss;
+    volatile String loss;
     /** Runs when the lock is lost or the handle is closed, and again only if it throws. */
     Runnable onLoss;
     /** Null if the cell's handle serves only this attempt. */
@@ -45,9 +44,11 @@ final class Handle extends Recoverable {
     /** Takes the end of the wait, while the handle is in the lock's queue. */
     private Calls.Outcome waiter;
     private Runnable delivery;
-    /** The term of the session's lease in which the grant was delivered, or 0. */
-    private long term;
+    /** The lease in which the grant was delivered, or null. */
+    private volatile Lease lease;
     private final CompletableFuture<Void> closed = new CompletableFuture<>();
+    /** Another thread has asked the owner to close the handle. */
+    private volatile boolean mustClose;
     private boolean isClosing;
     /** A Throwable kept {@link #close} from starting its request. */
     private boolean owesClose;
@@ -63,21 +64,30 @@ final class Handle extends Recoverable {
         session.handles.put(number, this);
     }
 
-    /** Opens a node, and waits for that. Called without the monitor. */
+    /** Begins to open a node, from any thread. */
+    static Handle beginOpen(Session session, Wire.OpenRequest.Builder request,
+            CompletableFuture<ServerEnvelope> result) {
+        return session.cell.call(() -> {
+            Handle handle = new Handle(session);
+            try {
+                handle.open(request, Cell.completing(result));
+                return handle;
+            } catch (Throwable e) {
+                handle.close();
+                throw e;
+            }
+        });
+    }
+
+    /** Opens a node from another thread than the owner, and waits for that. */
     static Handle open(Session session, Wire.OpenRequest.Builder request, Deadline deadline)
             throws InterruptedException {
-        CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
-        Handle handle;
-        synchronized (session.cell) {
-            handle = new Handle(session);
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
         }
+        CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
+        Handle handle = beginOpen(session, request, result);
         try {
-            if (Thread.interrupted()) {
-                throw new InterruptedException();
-            }
-            synchronized (session.cell) {
-                handle.open(request, Cell.completing(result));
-            }
             deadline.await(result);
             return handle;
         } catch (TimeoutException e) {
@@ -171,17 +181,27 @@ final class Handle extends Recoverable {
                 && (loss != null || session.checkLease() && !session.deletions.withholds(this))) {
             Runnable next = delivery;
             delivery = null;
-            term = session.term;
+            lease = session.lease;
             next.run();
         }
     }
 
-    /** Tells from the lease and the clock whether the lock is held. It works with a full heap. */
+    /** Tells any thread whether the lock is held, without waiting or allocating. */
+    boolean isHeld() {
+        return lease != null && lease.leftMs() > 0 && loss == null;
+    }
+
+    /** Tells any thread why {@link #isHeld} was false. */
+    String whyLost() {
+        return loss != null ? loss : EXPIRED;
+    }
+
+    /** Like {@link #isHeld}, but also announces the loss if the lease has expired. */
     boolean checkHeld() {
-        if (term != 0 && (!session.checkLease() || term != session.term)) {
+        if (lease != null && lease.leftMs() == 0) {
             lose(session.ended != null ? session.ended.getMessage() : EXPIRED);
         }
-        return term != 0 && loss == null;
+        return lease != null && loss == null;
     }
 
     void lose(String why) {
@@ -190,7 +210,7 @@ final class Handle extends Recoverable {
             try {
                 announceLoss();
             } catch (Throwable e) {
-                session.cell.threads.recoverLater(this, e);
+                session.cell.owner.recoverLater(this, e);
             }
         }
     }
@@ -210,12 +230,13 @@ final class Handle extends Recoverable {
 
     @Override
     void recover() {
-        synchronized (session.cell) {
-            announceLoss();
-            if (owesClose) {
-                startClose(false);
-                owesClose = false;
-            }
+        if (mustClose) {
+            close();
+        }
+        announceLoss();
+        if (owesClose) {
+            startClose(false);
+            owesClose = false;
         }
     }
 
@@ -226,25 +247,32 @@ final class Handle extends Recoverable {
         }
     }
 
-    /** Begins to close the handle, which goes on through failovers. It may be repeated. */
+    /**
+     * Begins to close the handle, which goes on through failovers. Any thread may call this, even
+     * repeatedly or while the heap is full.
+     */
     CompletableFuture<Void> close() {
-        synchronized (session.cell) {
-            if (isClosing) {
-                return closed;
-            }
-            isClosing = true;
-            boolean isHeld = grant != null && loss == null;
-            delivery = null;
-            waiter = null;
-            lose(RELEASED);
-            try {
-                startClose(isHeld);
-            } catch (Throwable e) {
-                owesClose = true;
-                session.cell.threads.recoverLater(this, e);
-            }
+        if (!session.cell.owner.isCurrent()) {
+            mustClose = true;
+            session.cell.owner.advance(this);
             return closed;
         }
+        if (isClosing) {
+            return closed;
+        }
+        isClosing = true;
+        checkHeld();
+        boolean isHeld = grant != null && loss == null;
+        delivery = null;
+        waiter = null;
+        lose(RELEASED);
+        try {
+            startClose(isHeld);
+        } catch (Throwable e) {
+            owesClose = true;
+            session.cell.owner.recoverLater(this, e);
+        }
+        return closed;
     }
 
     private void startClose(boolean isHeld) {

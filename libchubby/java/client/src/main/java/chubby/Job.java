@@ -6,7 +6,6 @@ import static java.lang.System.Logger.Level.WARNING;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -15,7 +14,7 @@ import java.util.concurrent.TimeUnit;
  * {@link Term} documents when the callback is interrupted.
  *
  * <p>The job's monitor guards each interrupt, so none arrives after the callback has returned. The
- * cell's monitor is never acquired while the job's monitor is held.
+ * owner never takes that monitor, and no thread waits for the owner while it holds it.
  */
 final class Job {
     /** Time in which a callback that polls can notice a stop request without an interrupt. */
@@ -49,7 +48,7 @@ final class Job {
     private boolean isOverdue;
     private boolean isShielded;
     private boolean isInterruptDeferred;
-    private Future<?> timer = CompletableFuture.completedFuture(null);
+    private Owner.Timer timer;
 
     Job(Lifecycle lifecycle, FencedLock lock) {
         this.lifecycle = lifecycle;
@@ -194,9 +193,9 @@ final class Job {
         });
     }
 
-    /** An interrupt can block while it closes a channel, so the timer's thread does not send it. */
+    /** An interrupt can block while it closes a channel, so the owner does not send it. */
     private void later(long delayMs, Runnable step) {
-        timer = threads.later(delayMs, signal, () -> threads.signal(() -> {
+        timer = threads.owner.later(delayMs, () -> threads.signal(() -> {
             synchronized (this) {
                 if (thread != null) {
                     step.run();
@@ -245,7 +244,7 @@ final class Job {
         synchronized (this) {
             thread = null;
             Thread.interrupted();
-            timer.cancel(false);
+            threads.owner.cancel(timer);
         }
         CURRENT.remove();
         boolean isLost = !lock.isHeld() && !lock.wasReleased();

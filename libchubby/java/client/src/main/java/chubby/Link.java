@@ -25,12 +25,11 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.Future;
 import java.util.function.Consumer;
 
 /**
- * A connection of its own to one replica, with a Sessions stream. Apart from the
- * constructor, all methods and all callbacks run with the monitor of the cell.
+ * A connection of its own to one replica, with a Sessions stream. The network thread only parses
+ * its messages. Apart from the constructor, all methods and all callbacks run on the owner.
  *
  * <p>A message costs both sides more than a request in it. So a request leaves at once only if the
  * link is idle. Otherwise it joins a batch. A thread that gets an answer often sends its next
@@ -71,15 +70,15 @@ final class Link extends Recoverable {
     private boolean isIdle = true;
     /** Number of recent answers that no request has followed yet. */
     private int expected;
-    private Future<?> timer;
+    private Owner.Timer timer;
     private long lastId;
     private final Set<Long> onSideLane = new HashSet<>();
     private volatile long sideLane = LANE + 1;
-    private boolean isClosed;
-    /** What has broken the link, until {@link #onEnd} has heard of it. */
-    private Throwable failure;
+    private volatile boolean isClosed;
+    /** What has broken the link, or null. {@link #onEnd} hears of it during recovery. */
+    private volatile Throwable failure;
 
-    /** This reads files and may load much code, so it must not run with the monitor. */
+    /** This reads files and may load much code, so it must not run on the owner. */
     Link(Cell cell, String address, SocketAddress target, Path tls, Consumer<Wire.Error> onEnd) {
         this.cell = cell;
         this.address = address;
@@ -90,9 +89,7 @@ final class Link extends Recoverable {
             stream.start(new Listener(), new Metadata());
             stream.request(Integer.MAX_VALUE);
         } catch (Throwable e) {
-            synchronized (cell) {
-                abandon(e);
-            }
+            abandon(e);
             throw e;
         }
     }
@@ -123,7 +120,7 @@ final class Link extends Recoverable {
 
     private void send(long lane, ClientEnvelope.Builder request,
             Consumer<ServerEnvelope> onAnswer) {
-        if (isClosed) {
+        if (isDown()) {
             return;
         }
         unanswered.put(++lastId, onAnswer);
@@ -146,10 +143,10 @@ final class Link extends Recoverable {
 
     void flush() {
         if (timer != null) {
-            timer.cancel(false);
+            cell.owner.cancel(timer);
             timer = null;
         }
-        if (!isClosed && batch.getLanesCount() > 0) {
+        if (!isDown() && batch.getLanesCount() > 0) {
             byte[] message = batch.build().toByteArray();
             batch.clear();
             batchBytes = 0;
@@ -159,8 +156,30 @@ final class Link extends Recoverable {
         }
     }
 
+    private void onOwner(Runnable task) {
+        if (!isDown()) {
+            cell.owner.post(() -> {
+                try {
+                    task.run();
+                } catch (Throwable e) {
+                    failed(e);
+                }
+            });
+        }
+    }
+
+    private void receivedAll(List<ServerEnvelope> envelopes) {
+        // After several answers, several requests will follow.
+        isIdle = envelopes.size() == 1;
+        expected = isIdle ? 0 : expected + envelopes.size();
+        envelopes.forEach(this::received);
+        if (isIdle) {
+            flush();
+        }
+    }
+
     private void received(ServerEnvelope envelope) {
-        if (isClosed) {
+        if (isDown()) {
             return;
         }
         onEnvelope.accept(envelope);
@@ -177,7 +196,6 @@ final class Link extends Recoverable {
     /** No callback runs afterwards. */
     void close() {
         isClosed = true;
-        failure = null;
         try {
             unanswered.clear();
             connection.channel.shutdownNow();
@@ -187,31 +205,31 @@ final class Link extends Recoverable {
         }
     }
 
-    /** Closes the link without allocating. */
+    /** Closes the link without allocating. Any thread may call this. */
     void abandon(Throwable cause) {
         isClosed = true;
-        failure = null;
-        cell.threads.recoverLater(this, cause);
+        cell.owner.recoverLater(this, cause);
     }
 
     /** A message may be lost or half handled, so nothing that follows it can be trusted. */
     private void failed(Throwable cause) {
-        if (!isClosed) {
-            abandon(cause);
+        if (!isDown()) {
             failure = cause;
+            cell.owner.recoverLater(this, cause);
         }
+    }
+
+    private boolean isDown() {
+        return isClosed || failure != null;
     }
 
     @Override
     void recover() {
-        synchronized (cell) {
-            if (failure != null) {
-                onEnd.accept(error(Wire.Code.UNAVAILABLE, Names.cut(failure.toString(), 200)));
-                failure = null;
-            }
-            connection.closeSocket();
-            connection.channel.shutdownNow();
+        if (failure != null) {
+            end(error(Wire.Code.UNAVAILABLE, Names.cut(failure.toString(), 200)));
         }
+        connection.closeSocket();
+        connection.channel.shutdownNow();
     }
 
     static Wire.Error error(Wire.Code code, String message) {
@@ -261,9 +279,7 @@ final class Link extends Recoverable {
                 connection.checkIntact();
                 handle(message);
             } catch (Throwable e) {
-                synchronized (cell) {
-                    failed(e);
-                }
+                failed(e);
             }
         }
 
@@ -286,15 +302,7 @@ final class Link extends Recoverable {
                 onClose(Status.INTERNAL.withCause(e), new Metadata());
                 return;
             }
-            synchronized (cell) {
-                // After several answers, several requests will follow.
-                isIdle = envelopes.size() == 1;
-                expected = isIdle ? 0 : expected + envelopes.size();
-                envelopes.forEach(Link.this::received);
-                if (isIdle) {
-                    flush();
-                }
-            }
+            onOwner(() -> receivedAll(envelopes));
         }
 
         @Override
@@ -304,11 +312,9 @@ final class Link extends Recoverable {
                     throw cause;
                 }
                 // gRPC may call this from within send(), whose caller is not ready for it.
-                cell.later(0, () -> end(errorOf(status, trailers)));
+                onOwner(() -> end(errorOf(status, trailers)));
             } catch (Throwable e) {
-                synchronized (cell) {
-                    failed(e);
-                }
+                failed(e);
             }
         }
     }

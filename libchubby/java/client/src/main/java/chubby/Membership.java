@@ -44,9 +44,7 @@ final class Membership {
             long revision = session.ask(Request.watch(path, 0), cell.callDeadline())
                     .getWatch().getRevision();
             followers.add(this);
-            synchronized (cell) {
-                follow(revision);
-            }
+            cell.run(() -> follow(revision));
         }
 
         private void follow(long after) {
@@ -199,7 +197,7 @@ final class Membership {
         }
         if (!numberLock.isHeld()) {
             throw refusal(ErrorCode.LOCK_LOST,
-                    "the lock of its file \"shards\" is lost: " + numberLock.handle.loss);
+                    "the lock of its file \"shards\" is lost: " + numberLock.handle.whyLost());
         }
         gate.advance();
     }
@@ -300,7 +298,7 @@ final class Membership {
 
     /** The file goes first, so that the others ask for the shards while the work stops. */
     private void giveUpShards() {
-        synchronized (cell) {
+        cell.run(() -> {
             Handle file = ownFile;
             if (file != null) {
                 // Closing would not do: a reader that has the file open keeps it alive.
@@ -308,16 +306,14 @@ final class Membership {
                         .setHandle(file.id)), (answer, failure) -> file.close());
                 ownFile = null;
             }
-        }
+        });
         gate.close();
         slots.forEach(ShardSlot::stop);
         slots.forEach(ShardSlot::awaitReturn);
     }
 
     private void leave() {
-        synchronized (cell) {
-            followers.forEach(follower -> session.calls.withdraw(follower.call));
-        }
+        cell.run(() -> followers.forEach(follower -> session.calls.withdraw(follower.call)));
         health.closeMarker();
         giveUpShards();
         if (numberLock != null) {

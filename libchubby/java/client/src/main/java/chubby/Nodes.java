@@ -127,12 +127,8 @@ final class Nodes {
     static Wire.Stat stat(Session session, String path, Deadline deadline)
             throws InterruptedException {
         CompletableFuture<Wire.ServerEnvelope> result = new CompletableFuture<>();
-        Handle handle;
-        synchronized (session.cell) {
-            handle = new Handle(session);
-            handle.open(Wire.OpenRequest.newBuilder().setPath(path).setRead(true),
-                    Cell.completing(result));
-        }
+        Handle handle = Handle.beginOpen(session,
+                Wire.OpenRequest.newBuilder().setPath(path).setRead(true), result);
         try {
             return deadline.await(result).getOpen().getStat();
         } catch (TimeoutException e) {

@@ -22,6 +22,8 @@ import java.util.concurrent.ThreadLocalRandom;
  * for which no caller waits then rests for a random part of it, and asks one replica at a time.
  * A connection costs both sides far more than a question. If a crowd answered each delay with new
  * connections, the delays would grow until all leases had expired.
+ *
+ * <p>The owner makes all decisions. The session's thread waits between them, and opens connections.
  */
 final class Search extends Recoverable {
     private static final int QUESTION_MS = 2000;
@@ -81,9 +83,10 @@ final class Search extends Recoverable {
     private Server master;
     private FindMasterReply reply;
     private long surveyUntilMs;
-    private long rereadAtMs = Deadline.nowMs() + REREAD_MS;
+    /** The server that the session's thread connects to next, or null. */
+    private Server next;
+    private volatile long rereadAtMs = Deadline.nowMs() + REREAD_MS;
 
-    /** Called with the monitor. */
     Search(Session session, Route route, String lostAddress) {
         this.session = session;
         this.cell = session.cell;
@@ -112,34 +115,32 @@ final class Search extends Recoverable {
      */
     void run(Deadline deadline) throws InterruptedException {
         try {
-            for (Server server = awaitNext(deadline); server != null;
-                    server = awaitNext(deadline)) {
-                connect(server);
+            while (true) {
+                long waitMs = session.step(() -> advance(deadline));
+                if (waitMs < 0) {
+                    return;
+                } else if (next != null) {
+                    connect(next);
+                } else {
+                    session.awaitNews(waitMs * 1_000_000);
+                }
             }
         } finally {
-            try {
-                recover();
-            } catch (Throwable e) {
-                cell.threads.recoverLater(this, e);
-            }
+            cell.owner.advance(this);
         }
     }
 
     /** Closes the connections that the session has not adopted. */
     @Override
     void recover() {
-        synchronized (cell) {
-            cell.isLoadingGrpc = false;
-            servers.values().forEach(Search::hangUp);
-        }
+        cell.isLoadingGrpc = false;
+        servers.values().forEach(Search::hangUp);
     }
 
     /** Runs on a worker thread, because DNS may be silent. */
     private void reread() {
         session.reread(this);
-        synchronized (cell) {
-            rereadAtMs = Deadline.nowMs() + REREAD_MS;
-        }
+        rereadAtMs = Deadline.nowMs() + REREAD_MS;
     }
 
     /** Once no lock is at stake, a search gives way to one for the cell's new servers. */
@@ -150,65 +151,63 @@ final class Search extends Recoverable {
 
     /** Adds servers that the table of cells or DNS has named meanwhile. */
     void learn(List<String> addresses) {
-        synchronized (cell) {
+        cell.run(() -> {
             addresses.forEach(address -> servers.computeIfAbsent(address, Server::new));
-            cell.notifyAll();
+            session.wake();
+        });
+    }
+
+    /** Does what is due. Returns how long to wait for news, or -1 at the end of the search. */
+    private long advance(Deadline deadline) {
+        if (!session.needsMaster() || deadline.hasPassed() || isObsolete()) {
+            return -1;
         }
+        long now = Deadline.nowMs();
+        if (route.isListed() && now >= rereadAtMs) {
+            rereadAtMs = Long.MAX_VALUE;
+            cell.threads.run(this::reread);
+        }
+        if (master != null && isSurveyed(now)) {
+            Link link = master.link;
+            master.link = null;
+            session.reachedBy = route.servers();
+            session.adopt(link, reply);
+            return -1;
+        }
+        judge();
+        long wakeMs = Math.min(now + LOOK_MS, master != null ? surveyUntilMs : choose(now));
+        next = null;
+        for (Server server : servers.values()) {
+            if (server.isChosen && server != master) {
+                wakeMs = Math.min(wakeMs, attend(server, now));
+            }
+        }
+        session.clearNews();
+        return Math.max(1, wakeMs - now);
     }
 
     /**
-     * Returns the next server that needs a connection, or null at the end of the search. This is
-     * the server that has been due for the longest time. Preparing a connection can take longer
-     * than the backoff, so in a fixed order, retries of dead servers would starve the others.
+     * Does what is due for one server, and returns when to call this again. The next connection
+     * goes to the server that has been due for the longest time. Preparing a connection can take
+     * longer than the backoff, so in a fixed order, retries of dead servers would starve the rest.
      */
-    private Server awaitNext(Deadline deadline) throws InterruptedException {
-        synchronized (cell) {
-            while (session.needsMaster() && !deadline.hasPassed() && !isObsolete()) {
-                long now = Deadline.nowMs();
-                if (route.isListed() && now >= rereadAtMs) {
-                    rereadAtMs = Long.MAX_VALUE;
-                    cell.threads.run(this::reread);
-                }
-                if (master != null && isSurveyed(now)) {
-                    Link link = master.link;
-                    master.link = null;
-                    session.reachedBy = route.servers();
-                    session.adopt(link, reply);
-                    return null;
-                }
-                judge();
-                long wakeMs = Math.min(now + LOOK_MS, master != null ? surveyUntilMs : choose(now));
-                Server next = null;
-                for (Server server : servers.values()) {
-                    if (!server.isChosen || server == master) {
-                        continue;
-                    }
-                    Endpoint endpoint = followName(server, now);
-                    if (server.link == null && now < endpoint.readyAtMs()) {
-                        wakeMs = Math.min(wakeMs, endpoint.readyAtMs());
-                        continue;
-                    }
-                    if (now < sparedUntilMs && session.isLinkedTo(server.address)) {
-                        wakeMs = Math.min(wakeMs, sparedUntilMs);
-                        continue;
-                    }
-                    if (server.dueMs <= now && server.isAsked) {
-                        ended(server, Link.error(Wire.Code.UNAVAILABLE, "no answer"));
-                        wakeMs = now;
-                    } else if (server.dueMs <= now && server.link == null) {
-                        next = next == null || server.dueMs < next.dueMs ? server : next;
-                    } else if (server.dueMs <= now) {
-                        ask(server);
-                    }
-                    wakeMs = Math.min(wakeMs, server.dueMs);
-                }
-                if (next != null) {
-                    return next;
-                }
-                cell.wait(Math.max(1, wakeMs - now));
-            }
-            return null;
+    private long attend(Server server, long now) {
+        Endpoint endpoint = followName(server, now);
+        if (server.link == null && now < endpoint.readyAtMs()) {
+            return endpoint.readyAtMs();
         }
+        if (now < sparedUntilMs && session.isLinkedTo(server.address)) {
+            return sparedUntilMs;
+        }
+        if (server.dueMs <= now && server.isAsked) {
+            ended(server, Link.error(Wire.Code.UNAVAILABLE, "no answer"));
+            return now;
+        } else if (server.dueMs <= now && server.link == null) {
+            next = next == null || server.dueMs < next.dueMs ? server : next;
+        } else if (server.dueMs <= now) {
+            ask(server);
+        }
+        return server.dueMs;
     }
 
     /** Keeps resolving a server's name, and leaves an IP address that it no longer has. */
@@ -267,39 +266,55 @@ final class Search extends Recoverable {
         return Long.MAX_VALUE;
     }
 
+    /** Runs on the session's thread. */
     private void connect(Server server) throws InterruptedException {
-        synchronized (cell) {
-            server.target = cell.endpoint(server.address).target();
-            if (server.target == null) {
-                ended(server, Link.error(Wire.Code.UNAVAILABLE, "cannot resolve the host name"));
-                return;
-            }
+        SocketAddress target = session.step(() -> beginConnect(server));
+        if (target == null) {
+            return;
+        }
+        Link link;
+        try {
+            Preload.once();
+            link = new Link(cell, server.address, target, route.tls(), why -> ended(server, why));
+        } catch (ChubbyException e) {
+            cell.run(() -> {
+                cell.isLoadingGrpc = false;
+                ended(server, Link.error(Wire.Code.INVALID_ARGUMENT, e.getMessage()));
+            });
+            return;
+        }
+        try {
+            cell.run(() -> connected(server, link));
+        } catch (Throwable e) {
+            link.abandon(e);
+            throw e;
+        }
+    }
+
+    /** Returns null if the server has no known address. */
+    private SocketAddress beginConnect(Server server) {
+        server.target = cell.endpoint(server.address).target();
+        if (server.target == null) {
+            ended(server, Link.error(Wire.Code.UNAVAILABLE, "cannot resolve the host name"));
+        } else {
             server.isAsked = true;
             cell.isLoadingGrpc = !cell.hasLoadedGrpc;
         }
-        try {
-            Preload.once();
-            Link link = new Link(cell, server.address, server.target, route.tls(),
-                    why -> ended(server, why));
-            synchronized (cell) {
-                // If it is not asked any more, the connection has failed already.
-                server.link = server.isAsked ? link : null;
-                if (!cell.hasLoadedGrpc) {
-                    // A JVM with little processor time needs seconds for that.
-                    cell.hasLoadedGrpc = true;
-                    cell.isLoadingGrpc = false;
-                    session.progressMs = Deadline.nowMs();
-                    session.connectBy = Deadline.after(cell.settings.connectTimeout);
-                }
-                if (server.isAsked) {
-                    ask(server);
-                }
-            }
-        } catch (ChubbyException e) {
-            synchronized (cell) {
-                cell.isLoadingGrpc = false;
-                ended(server, Link.error(Wire.Code.INVALID_ARGUMENT, e.getMessage()));
-            }
+        return server.target;
+    }
+
+    private void connected(Server server, Link link) {
+        // If it is not asked any more, the connection has failed already.
+        server.link = server.isAsked ? link : null;
+        if (!cell.hasLoadedGrpc) {
+            // A JVM with little processor time needs seconds for that.
+            cell.hasLoadedGrpc = true;
+            cell.isLoadingGrpc = false;
+            session.progressMs = Deadline.nowMs();
+            session.connectBy = Deadline.after(cell.settings.connectTimeout);
+        }
+        if (server.isAsked) {
+            ask(server);
         }
     }
 
@@ -340,7 +355,7 @@ final class Search extends Recoverable {
             default -> null;
         };
         session.troubles.put(server.address, trouble.getMessage());
-        cell.notifyAll();
+        session.wake();
     }
 
     private void answered(Server server, ServerEnvelope answer) {

@@ -17,13 +17,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Supplier;
 
 /**
- * A session: its link to the master, and its lease. The monitor of the cell guards all of it, and
- * is never held while a thread waits for the network or runs the application's code.
+ * A session: its link to the master, and its lease. Its state belongs to the {@link Owner}. The
+ * session also has a thread for the steps of a search that may block, such as reading files.
  *
- * <p>The lease is renewed four times in its length, by a KeepAlive that is answered at once. So a
- * silent master is noticed while most of the lease is left. The session then looks for the master
+ * <p>The lease is renewed four times in its length, by a KeepAlive that is answered at once. So
+ * a silent master is noticed while most of the lease is left. The session then looks for the master
  * beside its link, which it keeps in case the master is only slow.
  *
  * <p>An unexpected Throwable is treated like a broken connection. A new link repeats the open calls
@@ -46,20 +47,20 @@ final class Session extends Recoverable {
     List<String> members = List.of();
     /** The servers of the route through which a master was last found. */
     List<String> reachedBy = List.of();
-    ByteString cellId = ByteString.EMPTY;
+    volatile ByteString cellId = ByteString.EMPTY;
     long epoch;
     long returnWithinMs;
     long lastHandleNumber;
-    ChubbyException ended;
+    volatile ChubbyException ended;
     /** Until the cell has answered once, the settings may be wrong, and so the wait is limited. */
-    Deadline connectBy;
+    volatile Deadline connectBy;
     /** When connecting last made progress, or the master last answered a probe. */
     long progressMs;
-    /** Counts the expiries of the lease. A lock is held only within one term. */
-    long term = 1;
+    /** Replaced by the first renewal after an expiry. */
+    volatile Lease lease = new Lease(0, 0);
 
     private final long leaseMs;
-    private long id;
+    private volatile long id;
     /** The latest state that an answer has shown. The next master checks that it has it. */
     private long bookmarkSlot;
     private long bookmarkMark;
@@ -69,22 +70,23 @@ final class Session extends Recoverable {
     private String masterAddress;
     /** The limit of the cell that keeps the session from beginning, or null. */
     private ChubbyException limit;
-    private boolean isReady;
+    private volatile boolean isReady;
     private final long nonce;
     private SessionFile file;
     /** Calls wait for the session file, but lease renewal does not. */
     private boolean awaitsFile;
-    private boolean needsMaster = true;
+    private volatile boolean needsMaster = true;
     /** Number of links since the last one on which the master has answered. */
     private int vainLinks;
-    private long leaseEndMs;
-    private long leaseEndUnixMs;
     /** By this time, a responsive master has answered the next KeepAlive. */
     private long overdueMs;
     private Link probed;
+    /** False once the handles have been told that the lease has expired. */
     private boolean isSafe;
-    private Future<?> nextStep = CompletableFuture.completedFuture(null);
-    private Future<?> leaseTimer = nextStep;
+    private Owner.Timer nextStep;
+    private Owner.Timer leaseTimer;
+    private volatile Thread thread;
+    private volatile boolean hasNews;
 
     Session(Cell cell) {
         this.cell = cell;
@@ -128,33 +130,27 @@ final class Session extends Recoverable {
         return Wire.Header.newBuilder().setSessionId(id).setEpoch(epoch);
     }
 
-    /** Sends a request, and waits for its answer. Called without the monitor. */
+    /** Sends a request from another thread than the owner, and waits for its answer. */
     ServerEnvelope ask(Request request, Deadline deadline) throws InterruptedException {
-        CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
-        Calls.Call call;
-        synchronized (cell) {
-            call = calls.startFor(Thread.currentThread(), deadline, request,
-                    Cell.completing(result));
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
         }
+        CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
+        Calls.Call call = calls.submit(request, deadline, Cell.completing(result));
         try {
             return deadline.await(result);
         } catch (TimeoutException e) {
-            synchronized (cell) {
-                try {
-                    throw givenUp(call, unavailable());
-                } finally {
-                    calls.abandon(call);
-                }
-            }
-        } catch (ChubbyException e) {
-            synchronized (cell) {
-                throw e.code() == ErrorCode.CLOSED || ended != null && e.code() == ended.code()
-                        ? givenUp(call, e) : e;
-            }
-        } catch (Throwable e) {
-            synchronized (cell) {
+            // The call is past its deadline, so it is not sent after this.
+            try {
+                throw cell.call(() -> givenUp(call, unavailable())).here();
+            } finally {
                 calls.abandon(call);
             }
+        } catch (ChubbyException e) {
+            throw e.code() == ErrorCode.CLOSED || ended != null && e.code() == ended.code()
+                    ? cell.call(() -> givenUp(call, e)).here() : e;
+        } catch (Throwable e) {
+            calls.abandon(call);
             throw e;
         }
     }
@@ -195,30 +191,29 @@ final class Session extends Recoverable {
         }
     }
 
+    /** Explains a timeout. Any thread may call this. */
     ChubbyException unavailable() {
-        synchronized (cell) {
+        return cell.call(() -> {
             ChubbyException reached = exists() ? calls.limit() : limit;
             if (reached != null) {
-                return reached.here();
+                return reached;
             }
             return new ChubbyException(ErrorCode.UNAVAILABLE, "no master of the cell " + cell.name
                     + " answered in time: check the addresses, that most replicas run, and whether"
                     + " they need TLS" + (troubles.isEmpty() ? "" : " " + troubles));
-        }
+        }).here();
     }
 
     // ---- the lease ----
 
-    /** The monotonic clock stands still while the machine sleeps, so the wall clock counts too. */
     long leaseLeftMs() {
-        return Math.min(leaseEndMs - Deadline.nowMs(), leaseEndUnixMs - System.currentTimeMillis());
+        return lease.leftMs();
     }
 
     /** Tells whether the lease runs. If it has just expired, all held locks are lost. */
     boolean checkLease() {
         if (isSafe && leaseLeftMs() <= 0) {
             isSafe = false;
-            term++;
             try {
                 new ArrayList<>(handles.values()).forEach(Handle::checkHeld);
             } catch (Throwable e) {
@@ -230,15 +225,20 @@ final class Session extends Recoverable {
 
     /** The factor allows both clocks to be wrong by 1 %. */
     private void renew(long sentMs, long sentUnixMs, long lastsMs) {
-        checkLease();
         overdueMs = sentMs + leaseMs / 4 + SILENCE_MS;
-        leaseEndMs = sentMs + lastsMs * 98 / 100;
-        leaseEndUnixMs = sentUnixMs + lastsMs * 98 / 100;
+        long safeMs = lastsMs * 98 / 100;
+        if (!lease.extend(sentMs + safeMs, sentUnixMs + safeMs)) {
+            checkLease();
+            lease = new Lease(sentMs + safeMs, sentUnixMs + safeMs);
+        }
         boolean wasSafe = isSafe && isReady;
         isSafe = isSafe || leaseLeftMs() > 0;
         watchLease();
         vainLinks = 0;
-        needsMaster = false;
+        if (needsMaster) {
+            needsMaster = false;
+            wake();
+        }
         troubles.clear();
         schedule(sentMs + Math.min(leaseMs, lastsMs) / 4 - Deadline.nowMs(), this::keepAlive);
         if (!isReady) {
@@ -249,12 +249,11 @@ final class Session extends Recoverable {
         if (isSafe && !wasSafe) {
             new ArrayList<>(handles.values()).forEach(Handle::deliver);
         }
-        cell.notifyAll();
     }
 
     /** A timer does not notice that the machine has slept, so it looks once a second. */
     private void watchLease() {
-        leaseTimer.cancel(false);
+        cell.owner.cancel(leaseTimer);
         if (checkLease()) {
             leaseTimer = cell.later(Math.min(leaseLeftMs(), 1000), this::watchLease);
         }
@@ -262,14 +261,8 @@ final class Session extends Recoverable {
 
     /** Replaces the step that comes next on this link. */
     private void schedule(long delayMs, Runnable step) {
-        Future<?>[] own = new Future<?>[1];
-        nextStep.cancel(false);
-        own[0] = cell.later(delayMs, () -> {
-            if (!own[0].isCancelled()) {
-                step.run();
-            }
-        });
-        nextStep = own[0];
+        cell.owner.cancel(nextStep);
+        nextStep = cell.later(delayMs, step);
     }
 
     /**
@@ -286,7 +279,7 @@ final class Session extends Recoverable {
         schedule(patienceMs(withinMs, vainLinks, exists() ? leaseLeftMs() : 0), () -> {
             troubles.put(link.address, "no answer");
             needsMaster = true;
-            cell.notifyAll();
+            wake();
         });
     }
 
@@ -320,21 +313,15 @@ final class Session extends Recoverable {
         if (name != null && ended == null) {
             file = new SessionFile(name);
             cell.later(SessionFile.WAIT_MS, this::endFileWait);
-            cell.threads.run(() -> file.keep(this::endFileWait));
+            cell.threads.run(() -> file.keep(() -> cell.later(0, this::endFileWait)));
             awaitsFile = true;
         }
     }
 
     private void endFileWait() {
-        synchronized (cell) {
-            try {
-                if (awaitsFile) {
-                    awaitsFile = false;
-                    calls.sendAll();
-                }
-            } catch (Throwable e) {
-                failed(e);
-            }
+        if (awaitsFile) {
+            awaitsFile = false;
+            calls.sendAll();
         }
     }
 
@@ -475,7 +462,7 @@ final class Session extends Recoverable {
         // A master that takes no session must not be asked without a pause.
         schedule(Math.min(50L * vainLinks, 1000), () -> {
             needsMaster = true;
-            cell.notifyAll();
+            wake();
         });
     }
 
@@ -485,7 +472,7 @@ final class Session extends Recoverable {
             link.close();
             link = null;
         }
-        nextStep.cancel(false);
+        cell.owner.cancel(nextStep);
     }
 
     /** Gives up the link after an unexpected Throwable, without allocating. */
@@ -494,23 +481,21 @@ final class Session extends Recoverable {
         if (link != null) {
             link.abandon(cause);
         }
-        cell.threads.recoverLater(this, cause);
+        cell.owner.recoverLater(this, cause);
     }
 
     @Override
     void recover() {
-        synchronized (cell) {
-            if (ended != null) {
-                finishEnd();
-                return;
-            }
-            new ArrayList<>(handles.values()).forEach(Handle::checkHeld);
-            watchLease();
-            closeLink();
-            spares.endPeriod();
-            needsMaster = true;
-            cell.notifyAll();
+        if (ended != null) {
+            finishEnd();
+            return;
         }
+        new ArrayList<>(handles.values()).forEach(Handle::checkHeld);
+        watchLease();
+        closeLink();
+        spares.endPeriod();
+        needsMaster = true;
+        wake();
     }
 
     /** A session that the master is creating is ended too, and carries out no other call. */
@@ -530,6 +515,7 @@ final class Session extends Recoverable {
             return;
         }
         ended = why;
+        lease.end();
         isSafe = false;
         try {
             finishEnd();
@@ -542,15 +528,54 @@ final class Session extends Recoverable {
         if (file != null) {
             file.end();
         }
-        cell.notifyAll();
+        wake();
         closeLink();
-        leaseTimer.cancel(false);
+        cell.owner.cancel(leaseTimer);
         new ArrayList<>(handles.values()).forEach(handle -> handle.lose(ended.getMessage()));
         calls.failAll(ended);
     }
 
-    /** The thread of the session. It returns only when the session has ended. */
+    // ---- the session's thread ----
+
+    /** Makes the session's thread look at the state again. */
+    void wake() {
+        hasNews = true;
+        LockSupport.unpark(thread);
+    }
+
+    /** Runs a step on the owner, and waits for it. If it fails, the session reconnects. */
+    <T> T step(Supplier<T> step) {
+        return cell.call(() -> {
+            try {
+                return step.get();
+            } catch (ChubbyException e) {
+                throw e;
+            } catch (Throwable e) {
+                failed(e);
+                throw e;
+            }
+        });
+    }
+
+    /** Called before the state is inspected, so that {@link #awaitNews} misses no later change. */
+    void clearNews() {
+        hasNews = false;
+    }
+
+    void awaitNews(long mostNs) throws InterruptedException {
+        long beganNs = System.nanoTime();
+        for (long leftNs = mostNs; !hasNews && leftNs > 0;
+                leftNs = mostNs - (System.nanoTime() - beganNs)) {
+            LockSupport.parkNanos(this, leftNs);
+            if (Thread.interrupted()) {
+                throw new InterruptedException();
+            }
+        }
+    }
+
+    /** Returns only when the session has ended. */
     void keep() {
+        thread = Thread.currentThread();
         Throwable failure = null;
         while (true) {
             try {
@@ -561,13 +586,11 @@ final class Session extends Recoverable {
                 break;
             } catch (Throwable e) {
                 failure = e;
-                synchronized (cell) {
-                    if (ended != null) {
-                        break;
-                    }
-                    failed(e);
+                if (ended != null) {
+                    break;
                 }
-                LockSupport.parkNanos(2 * Timer.RECOVERY_PAUSE_NS);
+                cell.owner.recoverLater(this, e);
+                LockSupport.parkNanos(2 * Owner.RECOVERY_PAUSE_NS);
             }
         }
         Threads.LOG.log(ended.code() == ErrorCode.OTHER ? INFO : DEBUG,
@@ -576,54 +599,55 @@ final class Session extends Recoverable {
 
     /** A missing class is permanent, so the callers hear of it once no lock is at stake. */
     private void resumeAfter(Throwable failure) {
-        Timer.requireHeadroom();
-        synchronized (cell) {
+        Owner.requireHeadroom();
+        cell.run(() -> {
             troubles.put("this client", failure.toString());
             if (failure instanceof LinkageError && !checkLease()
                     || failure instanceof RuntimeException && !cell.wasReached) {
                 end(new ChubbyException(ErrorCode.OTHER, "the session's thread failed: " + failure,
                         failure));
             }
-        }
+        });
     }
 
     private void searchWhenNeeded() throws InterruptedException {
         try {
             Route route = exists() ? cell.route : null;
             while (awaitNeed()) {
-                Timer.requireHeadroom();
+                Owner.requireHeadroom();
                 Route listed = findRoute(route);
                 route = cell.route;
-                Threads.LOG.log(DEBUG, "looking for the master of {0}", route.servers());
-                Search search;
-                synchronized (cell) {
-                    search = new Search(this, route, lastAddress);
-                }
+                Search search = beginSearch(route);
                 if (listed != null) {
                     cell.threads.run(() -> resolve(listed, search));
                 }
                 search.run(Deadline.after(SEARCH_TIME));
             }
         } catch (ChubbyException e) {
-            synchronized (cell) {
-                end(e);
-            }
+            cell.run(() -> end(e));
         }
     }
 
-    private boolean awaitNeed() throws InterruptedException {
-        synchronized (cell) {
-            while (ended == null) {
-                if (!cell.wasReached && connectBy.hasPassed()) {
-                    throw unavailable();
-                }
-                if (needsMaster) {
-                    return true;
-                }
-                cell.wait(cell.wasReached ? 0 : Math.max(1, connectBy.leftNs() / 1_000_000));
-            }
-            return false;
+    private Search beginSearch(Route route) {
+        if (Threads.LOG.isLoggable(DEBUG)) {
+            // A log handler has a lock, which the application's threads take too.
+            cell.threads.run(() ->
+                    Threads.LOG.log(DEBUG, "looking for the master of {0}", route.servers()));
         }
+        return step(() -> new Search(this, route, lastAddress));
+    }
+
+    private boolean awaitNeed() throws InterruptedException {
+        for (clearNews(); ended == null; clearNews()) {
+            if (!cell.wasReached && connectBy.hasPassed()) {
+                throw unavailable();
+            }
+            if (needsMaster) {
+                return true;
+            }
+            awaitNews(cell.wasReached ? Long.MAX_VALUE : connectBy.leftNs());
+        }
+        return false;
     }
 
     /**

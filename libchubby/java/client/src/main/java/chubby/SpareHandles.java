@@ -11,7 +11,7 @@ import java.util.Set;
 /**
  * The handles that stay open between two grants. A program that takes one lock again and again
  * saves a third of its calls by that. A lock that is taken once keeps no handle, since its release
- * and the later Close would be one call more. The monitor of the cell guards this.
+ * and the later Close would be one call more. It belongs to the owner.
  */
 final class SpareHandles {
     /** The cell checks rights when a handle is opened, so none is used again after this time. */

@@ -6,27 +6,31 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 
 /**
- * The threads of a client. The application's code never runs on the timer's thread while the client
- * is open. Work for which no thread can be started waits until one can.
+ * The threads of a client. The application's code never runs on the owner while the client is open.
+ * Only the owner gives work to the pool, because the pool has a lock. Work for which no thread can
+ * be started waits until one can.
  */
 final class Threads extends Recoverable {
     static final System.Logger LOG = new Log();
 
+    final Owner owner = new Owner(work -> make(work, "chubby-owner"), this::report);
+
     private final Set<Thread> made = ConcurrentHashMap.newKeySet();
     private final ExecutorService pool =
             Executors.newCachedThreadPool(work -> make(work, "chubby-worker"));
-    private final Timer timer = new Timer(work -> make(work, "chubby-timer"), this::report);
     /** These queues are linked lists because an ArrayDeque that fails to grow loses its items. */
     private final Queue<Runnable> waitingWork = new LinkedList<>();
     private final Queue<Runnable> waitingSignals = new LinkedList<>();
-    private EventLoop loop;
+    private volatile EventLoop loop;
     private boolean hasReserve;
-    private boolean isClosed;
+    private volatile Thread reserve;
+    /** The notification that the reserve thread runs next, or null. */
+    private volatile Runnable reserved;
+    private volatile boolean isClosed;
 
     /** An idempotent action that is repeated until it returns normally. */
     private final class Repeated extends Recoverable implements Runnable {
@@ -41,13 +45,13 @@ final class Threads extends Recoverable {
             try {
                 action.run();
             } catch (Throwable e) {
-                recoverLater(this, e);
+                owner.recoverLater(this, e);
             }
         }
 
         @Override
         void recover() {
-            dispatch(this, waitingSignals);
+            submit(this, waitingSignals);
         }
     }
 
@@ -69,10 +73,10 @@ final class Threads extends Recoverable {
         return thread;
     }
 
-    /** Starts the timer's thread, without which nothing would recover from a later failure. */
+    /** Starts the owner's thread, without which nothing would recover from a later failure. */
     void start() {
         try {
-            timer.start();
+            owner.start();
         } catch (OutOfMemoryError e) {
             throw new ChubbyException(ErrorCode.RESOURCE_EXHAUSTED, "the client cannot start its "
                     + "threads: raise the process's thread or memory limit, and try again", e);
@@ -84,82 +88,82 @@ final class Threads extends Recoverable {
      * throws OutOfMemoryError, the work was not accepted.
      */
     void run(Runnable work) {
-        dispatch(work, waitingWork);
+        submit(work, waitingWork);
     }
 
     /** Runs an idempotent notification like {@link #run}, and repeats it if it throws. */
     void signal(Runnable notification) {
-        dispatch(new Repeated(notification), waitingSignals);
+        submit(new Repeated(notification), waitingSignals);
     }
 
     /** Sets a thread aside that runs notifications while no other thread can be started. */
-    synchronized void reserveForSignals() {
+    void reserveForSignals() {
         if (!hasReserve) {
             run(this::standBy);
             hasReserve = true;
         }
     }
 
-    private void dispatch(Runnable work, Queue<Runnable> waiting) {
-        synchronized (this) {
-            if (!waiting.isEmpty()) {
-                waiting.add(work);
-                return;
+    private void submit(Runnable work, Queue<Runnable> waiting) {
+        if (!owner.call(() -> dispatch(work, waiting))) {
+            work.run();
+        }
+    }
+
+    /** Returns false if the client is closed. */
+    private boolean dispatch(Runnable work, Queue<Runnable> waiting) {
+        if (isClosed) {
+            return false;
+        }
+        if (waiting.isEmpty()) {
+            try {
+                pool.execute(work);
+                return true;
+            } catch (Throwable e) {
+                start();
+                owner.recoverLater(this, e);
             }
         }
-        try {
-            pool.execute(work);
-        } catch (RejectedExecutionException e) {
-            work.run();
-        } catch (Throwable e) {
-            start();
-            synchronized (this) {
-                waiting.add(work);
-                notifyAll();
-            }
-            recoverLater(this, e);
+        waiting.add(work);
+        feedReserve();
+        return true;
+    }
+
+    private void feedReserve() {
+        if (reserve != null && reserved == null && !isClosed) {
+            reserved = waitingSignals.poll();
+            LockSupport.unpark(reserve);
         }
     }
 
     private void standBy() {
-        for (Runnable next = awaitSignal(); next != null; next = awaitSignal()) {
-            next.run();
-        }
-    }
-
-    private synchronized Runnable awaitSignal() {
-        while (waitingSignals.isEmpty() && !isClosed) {
-            try {
-                wait();
-            } catch (InterruptedException | OutOfMemoryError e) {
+        reserve = Thread.currentThread();
+        while (!isClosed || reserved != null) {
+            if (reserved != null) {
+                reserved.run();
+                reserved = null;
+                owner.advance(this);
+            } else {
                 // Only closing the client ends this thread.
+                Thread.interrupted();
+                LockSupport.park(this);
             }
         }
-        return waitingSignals.poll();
     }
 
+    /** Starts all waiting work. Once the client is closed, it runs that work instead. */
     @Override
     void recover() {
-        for (Runnable rejected = startWaiting(); rejected != null; rejected = startWaiting()) {
-            rejected.run();
-        }
-    }
-
-    /** Starts all waiting work. Once the client is closed, it returns the next item instead. */
-    private synchronized Runnable startWaiting() {
-        while (true) {
+        feedReserve();
+        while (!waitingSignals.isEmpty() || !waitingWork.isEmpty()) {
             Queue<Runnable> waiting = waitingSignals.isEmpty() ? waitingWork : waitingSignals;
-            if (waiting.isEmpty() || isClosed) {
-                return waiting.poll();
+            if (isClosed) {
+                waiting.remove().run();
+            } else {
+                pool.execute(waiting.peek());
+                waiting.remove();
             }
-            pool.execute(waiting.peek());
-            waiting.remove();
         }
-    }
-
-    /** Does not allocate, so it also works while the heap is full. */
-    void recoverLater(Recoverable broken, Throwable cause) {
-        timer.recoverLater(broken, cause);
     }
 
     private void report(Throwable cause) {
@@ -167,51 +171,48 @@ final class Threads extends Recoverable {
                 + "check the process's memory and thread limits", cause));
     }
 
-    /** Runs a short step later, with the monitor of {@code lock}, and again if it throws. */
-    Future<?> later(long delayMs, Object lock, Runnable step) {
-        return timer.schedule(delayMs, new Repeated(() -> {
-            synchronized (lock) {
-                step.run();
-            }
-        }));
-    }
-
-    /** Returns the network thread. The first call loads Netty, so it must not hold a monitor. */
+    /** Returns the network thread. The first call loads Netty, so the owner must not make it. */
     EventLoop loop() {
-        synchronized (this) {
-            if (loop != null) {
-                return loop;
-            }
+        EventLoop known = loop;
+        if (known != null) {
+            return known;
         }
         EventLoop spare = EventLoop.acquire();
+        boolean isKept = false;
         try {
-            synchronized (this) {
-                if (isClosed) {
-                    throw Cell.closed();
-                }
-                if (loop == null) {
-                    loop = spare;
-                    spare = null;
-                }
-                return loop;
-            }
+            isKept = owner.call(() -> keepLoop(spare));
         } finally {
-            if (spare != null) {
+            if (!isKept) {
                 spare.release();
             }
         }
+        return isKept ? spare : loop();
+    }
+
+    private boolean keepLoop(EventLoop spare) {
+        if (isClosed) {
+            throw Cell.closed();
+        }
+        if (loop != null) {
+            return false;
+        }
+        loop = spare;
+        return true;
+    }
+
+    /** Returns the network thread that the client has used, or null. */
+    private EventLoop shutDown() {
+        EventLoop used = loop;
+        loop = null;
+        isClosed = true;
+        LockSupport.unpark(reserve);
+        owner.close();
+        pool.shutdown();
+        return used;
     }
 
     void close(Deadline deadline) {
-        EventLoop used;
-        synchronized (this) {
-            isClosed = true;
-            used = loop;
-            loop = null;
-            notifyAll();
-        }
-        timer.close();
-        pool.shutdown();
+        EventLoop used = owner.call(this::shutDown);
         if (used != null) {
             used.release();
         }

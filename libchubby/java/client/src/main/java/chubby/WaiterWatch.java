@@ -5,7 +5,7 @@ import chubby.internal.Wire;
 /**
  * Tells a holder when another client waits for its lock. The reply to a new watch says whether
  * there is a waiter now. A pushed event is only a reason to ask again, because the request that
- * caused it may already have ended. The monitor of the cell guards this.
+ * caused it may already have ended. It belongs to the owner.
  */
 final class WaiterWatch {
     volatile boolean hasWaiter;
@@ -19,10 +19,10 @@ final class WaiterWatch {
     WaiterWatch(FencedLock lock, Runnable bell) {
         this.bell = bell;
         handle = lock.handle;
-        synchronized (handle.session.cell) {
+        handle.session.cell.run(() -> {
             handle.waiterWatch = this;
             ask();
-        }
+        });
     }
 
     /** Called for each event of the handle, and on each new link. */

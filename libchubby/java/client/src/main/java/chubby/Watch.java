@@ -80,26 +80,26 @@ public final class Watch {
         }
     }
 
+    private void ask() {
+        CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
+        session = cell.session();
+        // The revisions of a cell that was made again say nothing about the old ones.
+        isCheckingCell = !session.cellId.equals(cellId) || !session.exists();
+        call = session.calls.start(Request.watch(path, isCheckingCell ? 0 : revision),
+                Cell.completing(result));
+        pending = result;
+    }
+
     private List<Change> next(Deadline deadline) throws InterruptedException, TimeoutException {
-        synchronized (cell) {
-            if (pending == null) {
-                CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
-                session = cell.session();
-                // The revisions of a cell that was made again say nothing about the old ones.
-                isCheckingCell = !session.cellId.equals(cellId) || !session.exists();
-                call = session.calls.start(Request.watch(path, isCheckingCell ? 0 : revision),
-                        Cell.completing(result));
-                pending = result;
-            }
-            call.isIdle = false;
+        if (pending == null) {
+            cell.run(this::ask);
         }
+        call.isIdle = false;
         ServerEnvelope answer;
         try {
             answer = deadline.await(pending);
         } finally {
-            synchronized (cell) {
-                call.isIdle = true;
-            }
+            call.isIdle = true;
         }
         Wire.WatchReply reply = answer.getWatch();
         pending = null;

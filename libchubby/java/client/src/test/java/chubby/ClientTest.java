@@ -172,10 +172,7 @@ class ClientTest {
                 watch.take());
         FencedLock lock = client.lock("/ls/local/watcher", PLAIN);
         assertEquals(List.of(), watch.poll(Duration.ofMillis(10)));
-        long session;
-        synchronized (lock.handle.session.cell) {
-            session = lock.handle.session.header().getSessionId();
-        }
+        long session = lock.handle.session.cell.call(lock.handle.session::header).getSessionId();
         Checks.run(Checks.TOOL, "session", "end", "--servers", CELL.servers(), "" + session);
         lock.whenLost().toCompletableFuture().get();
         tool("put", "/ls/local/watched", "2");

@@ -185,9 +185,9 @@ class ConnectTest {
                 FencedLock lock = client.lock("/ls/berlin/dns");
                 assertTrue(question.get().contains("\7_chubby\4_tcp\6berlin\7example\4test"));
                 // DNS is silent now. The client finds the master while its question is open.
-                synchronized (lock.handle.session.cell) {
+                lock.handle.session.cell.run(() -> {
                     lock.handle.session.dropLink(Wire.Error.getDefaultInstance());
-                }
+                });
                 dns.receive(new DatagramPacket(new byte[512], 512));
                 assertTrue(Thread.getAllStackTraces().values().stream().map(Arrays::toString)
                         .noneMatch(stack -> stack.matches(".*Route.resolved.*Session.keep.*")));
@@ -209,9 +209,9 @@ class ConnectTest {
             System.setProperty("java.naming.provider.url", "dns://127.0.0.1:" + dns.getLocalPort());
             Session session = client.lock("/ls/berlin/remembered").handle.session;
             new Thread(new FutureTask<>(() -> denyUntilClosed(dns))).start();
-            synchronized (session.cell) {
+            session.cell.run(() -> {
                 session.end(new ChubbyException(ErrorCode.SESSION_EXPIRED, "ended by the test"));
-            }
+            });
             assertTrue(client.read("/ls/berlin/remembered").isPresent());
         } finally {
             System.clearProperty("java.naming.provider.url");

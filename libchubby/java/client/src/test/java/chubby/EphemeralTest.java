@@ -49,11 +49,8 @@ class EphemeralTest {
 
     private static void awaitGone(ChubbyClient client, FencedLock lock) throws Exception {
         waitFor("the deletion", () -> client.read(lock.path()).isEmpty());
-        waitFor("all handles to close", () -> {
-            synchronized (lock.handle.session.cell) {
-                return lock.handle.session.handles.isEmpty();
-            }
-        });
+        Session session = lock.handle.session;
+        waitFor("all handles to close", () -> session.cell.call(session.handles::isEmpty));
     }
 
     private void takeTurns(String path, String requests) throws Exception {

@@ -136,12 +136,12 @@ class FaultTest {
         try (ChubbyClient client = connect()) {
             Session session = client.lock("/ls/local/batch").handle.session;
             CompletableFuture<Wire.ServerEnvelope> last = new CompletableFuture<>();
-            synchronized (session.cell) {
+            session.cell.run(() -> {
                 for (int i = 0; i < 100; i++) {
                     session.calls.start(Request.read("/ls/local/batch"), (answer, failure) -> { });
                 }
                 session.calls.start(Request.read("/ls/local/batch"), Cell.completing(last));
-            }
+            });
             last.get();
             assertTrue(relay.largestBatch >= 100, relay.largestBatch + " requests");
         }
@@ -157,9 +157,7 @@ class FaultTest {
             CompletableFuture<Long> leftMs = new CompletableFuture<>();
             relay.passes = request -> {
                 if (request.hasFindMaster() && lost.get() > 0) {
-                    synchronized (session.cell) {
-                        leftMs.complete(session.leaseLeftMs());
-                    }
+                    session.cell.run(() -> leftMs.complete(session.leaseLeftMs()));
                 }
                 return !request.hasKeepAlive() || lost.getAndIncrement() > 0;
             };

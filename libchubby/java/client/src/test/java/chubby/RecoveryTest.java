@@ -49,9 +49,7 @@ class RecoveryTest {
     }
 
     private static Link linkOf(Session session) {
-        synchronized (session.cell) {
-            return session.readyLink();
-        }
+        return session.cell.call(session::readyLink);
     }
 
     @Test
@@ -75,9 +73,7 @@ class RecoveryTest {
                     () -> session.cell.threads.loop().execute(RecoveryTest::exhaust),
                     () -> linkOf(session).onEnvelope = envelope -> exhaust())) {
                 Link before = linkOf(session);
-                synchronized (session.cell) {
-                    fault.run();
-                }
+                session.cell.run(fault);
                 waitFor("a new link", () -> {
                     long generation = client.write("/ls/local/count", utf8(""));
                     client.write("/ls/local/count", utf8("once"), generation);
@@ -111,9 +107,7 @@ class RecoveryTest {
             CompletableFuture<String> lost = lock.whenLost().toCompletableFuture();
             CompletableFuture<Void> worked = new CompletableFuture<>();
             isExhausted.set(true);
-            synchronized (session.cell) {
-                session.dropLink(Wire.Error.getDefaultInstance());
-            }
+            session.cell.run(() -> session.dropLink(Wire.Error.getDefaultInstance()));
             client.ping(HANG);
             session.cell.later(0, () -> {
                 session.cell.threads.run(() -> worked.complete(null));

@@ -36,6 +36,7 @@ final class Relay implements AutoCloseable {
 
     Relay(String replica) throws IOException {
         this.replica = replica;
+        cell.run(threads::start);
         server = NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0))
                 .addService(ServerServiceDefinition.builder("chubby.v1.Chubby")
                         .addMethod(Link.SESSIONS, this::serve).build()).build().start();
@@ -47,29 +48,30 @@ final class Relay implements AutoCloseable {
 
     /** Refuses a request that is not passed on. */
     void refuse(ClientEnvelope request, Wire.Code code) {
-        synchronized (cell) {
+        cell.run(() -> {
             answer(newest, ServerEnvelope.newBuilder().setCallId(request.getCallId())
                     .setError(Link.error(code, "the relay refuses")));
-        }
+        });
     }
 
     void cut() {
-        synchronized (cell) {
+        cell.run(() -> {
             newest.close(Status.UNAVAILABLE, new Metadata());
             newest = null;
-        }
+        });
     }
 
     private ServerCall.Listener<byte[]> serve(ServerCall<byte[], byte[]> call, Metadata headers) {
-        Link link = new Link(cell, replica, cell.endpoint(replica).target(), null, why -> { });
-        synchronized (cell) {
+        Link link = new Link(cell, replica, cell.call(() -> cell.endpoint(replica).target()), null,
+                why -> { });
+        cell.run(() -> {
             newest = call;
             link.onPush = push -> {
                 if (!losesPushes) {
                     answer(call, push.toBuilder());
                 }
             };
-        }
+        });
         call.sendHeaders(new Metadata());
         call.request(Integer.MAX_VALUE);
         return new ServerCall.Listener<>() {
@@ -86,10 +88,10 @@ final class Relay implements AutoCloseable {
                     if (isOlder && passed.hasOpen()) {
                         passed.getOpenBuilder().clearAcquire();
                     }
-                    synchronized (cell) {
+                    cell.run(() -> {
                         link.send(passed, reply ->
                                 answer(call, reply.toBuilder().setCallId(request.getCallId())));
-                    }
+                    });
                 }
             }
 
@@ -100,9 +102,7 @@ final class Relay implements AutoCloseable {
 
             @Override
             public void onCancel() {
-                synchronized (cell) {
-                    link.close();
-                }
+                cell.run(() -> link.close());
             }
         };
     }

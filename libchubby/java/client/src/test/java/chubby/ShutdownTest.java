@@ -292,8 +292,6 @@ class ShutdownTest {
     }
 
     private static void lose(FencedLock lock) {
-        synchronized (lock.handle.session.cell) {
-            lock.handle.lose("lost by the test");
-        }
+        lock.handle.session.cell.run(() -> lock.handle.lose("lost by the test"));
     }
 }

@@ -19,10 +19,10 @@ final class TightHeap {
             FencedLock lock = client.lock("/ls/local/tight");
             Future<byte[]> action =
                     lock.whenLost().thenApply(why -> new byte[ACTION_BYTES]).toCompletableFuture();
-            synchronized (lock.handle.session.cell) {
+            lock.handle.session.cell.run(() -> {
                 fillAlmost();
                 lock.handle.lose("planted");
-            }
+            });
             Thread.sleep(TIGHT_MS);
             ballast = null;
             action.get();
