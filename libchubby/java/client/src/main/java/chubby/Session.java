@@ -23,7 +23,7 @@ import java.util.function.Supplier;
  * A session: its link to the master, and its lease. Its state belongs to the {@link Owner}. The
  * session also has a thread for the steps of a search that may block, such as reading files.
  *
- * <p>The lease is renewed four times in its length, by a KeepAlive that is answered at once. So
+ * <p>The lease is renewed after a sixth of its length, by a KeepAlive that is answered at once. So
  * a silent master is noticed while most of the lease is left. The session then looks for the master
  * beside its link, which it keeps in case the master is only slow.
  *
@@ -32,6 +32,7 @@ import java.util.function.Supplier;
  */
 final class Session extends Recoverable {
     private static final int SILENCE_MS = 2000;
+    private static final int RENEWAL_MIN_MS = 2000;
     private static final int PROBE_INTERVAL_MS = 500;
     private static final int PROBE_TIMEOUT_MS = 4500;
     /** A search starts over after this time, with all settings of the current route. */
@@ -223,9 +224,14 @@ final class Session extends Recoverable {
         return isSafe;
     }
 
+    /** A holder survives an outage of three quarters of its lease. Short leases are exempt. */
+    private static long renewalIntervalMs(long leaseMs) {
+        return Math.min(leaseMs / 4, Math.max(leaseMs / 6, RENEWAL_MIN_MS));
+    }
+
     /** The factor allows both clocks to be wrong by 1 %. */
     private void renew(long sentMs, long sentUnixMs, long lastsMs) {
-        overdueMs = sentMs + leaseMs / 4 + SILENCE_MS;
+        overdueMs = sentMs + renewalIntervalMs(leaseMs) + SILENCE_MS;
         long safeMs = lastsMs * 98 / 100;
         if (!lease.extend(sentMs + safeMs, sentUnixMs + safeMs)) {
             checkLease();
@@ -240,7 +246,8 @@ final class Session extends Recoverable {
             wake();
         }
         troubles.clear();
-        schedule(sentMs + Math.min(leaseMs, lastsMs) / 4 - Deadline.nowMs(), this::keepAlive);
+        schedule(sentMs + renewalIntervalMs(Math.min(leaseMs, lastsMs)) - Deadline.nowMs(),
+                this::keepAlive);
         if (!isReady) {
             isReady = true;
             calls.sendAll();
