@@ -294,6 +294,12 @@ func (s *session) patience(vain int) time.Duration {
 	return patience + min(s.returnWithin/4, lease/8)
 }
 
+// overdueAfter returns how long the client waits for the answer to a held KeepAlive. The master
+// renews a holder's lease after a sixth of it, but at most every two seconds.
+func overdueAfter(lease time.Duration) time.Duration {
+	return min(lease/4, max(lease/6, 2*time.Second)+lease/24)
+}
+
 // serve renews the lease over one link, until that fails. It may have found the next master then.
 func (s *session) serve(k *link, vain int) (*conn, error) {
 	lease := s.client.settings.Lease
@@ -321,7 +327,7 @@ func (s *session) serve(k *link, vain int) (*conn, error) {
 			case reply = <-answer:
 			case <-k.ctx.Done():
 				return nil, context.Cause(k.ctx)
-			case <-time.After(lease / 4):
+			case <-time.After(overdueAfter(lease)):
 				immediate, replaced = true, answer
 				continue
 			}

@@ -60,6 +60,17 @@ func TestBackoffSparesLease(t *testing.T) {
 	}
 }
 
+// The limit is 5/24 of the default lease or a longer one, and a quarter of a short one.
+func TestRenewalRule(t *testing.T) {
+	const ms = time.Millisecond
+	for lease, want := range map[time.Duration]time.Duration{
+		1000 * ms: 250 * ms, 6000 * ms: 1500 * ms, 12000 * ms: 2500 * ms, 60000 * ms: 12500 * ms} {
+		if got := overdueAfter(lease); got != want {
+			t.Errorf("a KeepAlive for a lease of %v is overdue after %v, not %v", lease, got, want)
+		}
+	}
+}
+
 func TestSilentDNSSparesLease(t *testing.T) {
 	const lease = 16 * time.Second
 	ctx, cancel := context.WithCancel(t.Context())

@@ -10,7 +10,7 @@ import tempfile
 import time
 
 from lib import cell as cells
-from lib import go, tutorial
+from lib import go, steady, tutorial
 from lib.cases import case, long_case, nightly_case
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -181,6 +181,31 @@ def sockets():
                 said = c.chubby("who", "--json", "/ls/local/job").stdout
                 names += re.findall(r'"principal": *"(.*?)"', said)
         assert len(names) == 3 and names[0] != names[1] == names[2], names
+
+
+@case
+def outage():
+    """no default holder is told to stop while the whole cell stands still for 8 s"""
+    holder = go.build("holder")
+    with cells.Cell(3, tls=True, lease_ms=cells.DEFAULTS, by_hand=True) as c:
+        holders = []
+        for number in range(10):
+            holders.append(subprocess.Popen([*holder, f"/ls/local/job-{number}"], env=c.env,
+                                            stdout=subprocess.PIPE, bufsize=0))
+            assert (said := holders[-1].stdout.readline()) == b"held\n", said
+            time.sleep(0.25)  # Their renewals fall into different phases.
+        with steady.unless_stalled() as expect:
+            for i in c.first_machines():
+                c.pause(i)
+            time.sleep(8)
+            for i in c.first_machines():
+                c.resume(i)
+            time.sleep(4)  # A lease that was not renewed has run out by then.
+            assert all(p.poll() is None for p in holders)
+            for p in holders:
+                p.kill()
+            said = [p.communicate()[0] for p in holders]
+            expect(not any(said), f"holders had to stop: {said}")
 
 
 @nightly_case

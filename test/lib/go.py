@@ -24,12 +24,17 @@ def run(*words, cwd=MODULE, **variables):
 
 
 @functools.lru_cache(maxsize=None)
-def driver(top=TOP):
-    """Builds the driver of the conformance suite, which is also the worker of shards."""
+def build(name, top=TOP):
+    """Builds a program of internal/cmd, and returns its command."""
     os.makedirs(OUTPUT, exist_ok=True)
-    program = os.path.join(OUTPUT, "driver-" + hashlib.sha256(top.encode()).hexdigest()[:8])
+    program = os.path.join(OUTPUT, f"{name}-" + hashlib.sha256(top.encode()).hexdigest()[:8])
     with open(os.path.join(OUTPUT, "building"), "w", encoding="utf-8") as turn:
         fcntl.flock(turn, fcntl.LOCK_EX)  # Tests that start together would each compile gRPC.
-        run("go", "build", "-o", program, "./internal/cmd/driver",
+        run("go", "build", "-o", program, f"./internal/cmd/{name}",
             cwd=os.path.join(top, "libchubby", "go"))
     return ["env", "GORACE=halt_on_error=1 atexit_sleep_ms=0", program]
+
+
+def driver(top=TOP):
+    """Builds the driver of the conformance suite, which is also the worker of shards."""
+    return list(build("driver", top))
