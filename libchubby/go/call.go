@@ -220,6 +220,11 @@ func (s *session) open(ctx context.Context, request *pb.OpenRequest) (*pb.OpenRe
 			Write: request.Write, Create: request.Create, Kind: request.Kind,
 			Ephemeral: request.Ephemeral, Contents: request.Contents}}}
 	})
+	if err == nil && request.Ephemeral {
+		s.mu.Lock()
+		s.ephemerals[string(a.GetOpen().GetHandle())] = true
+		s.mu.Unlock()
+	}
 	return a.GetOpen(), err
 }
 
@@ -252,6 +257,9 @@ func (s *session) closeHandle(handle []byte) {
 			return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Close{
 				Close: &pb.CloseRequest{Header: h, Handle: handle}}}
 		})
+		s.mu.Lock()
+		delete(s.ephemerals, string(handle))
+		s.mu.Unlock()
 	}
 }
 

@@ -521,6 +521,11 @@ func TestCloseLeavesNoGoroutine(t *testing.T) {
 	for range 3 {
 		is(t, <-results, chubby.ErrClosed)
 	}
+	awaitNoGoroutines(t)
+}
+
+func awaitNoGoroutines(t *testing.T) {
+	t.Helper()
 	eventually(t, "all goroutines to end", func() bool {
 		stacks := make([]byte, 1<<20)
 		text := string(stacks[:runtime.Stack(stacks, true)])

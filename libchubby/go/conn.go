@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -20,13 +21,19 @@ import (
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
 
-// A conn leads to one replica. It is given up at its first failure, so gRPC's own reconnection and
-// its pauses play no part.
+// A conn leads to one replica, over one socket. It is given up at its first failure, so gRPC's own
+// reconnection and its pauses play no part.
 type conn struct {
 	address string
 	channel *grpc.ClientConn
 	trouble atomic.Pointer[error] // why the dial failed; gRPC keeps only the text
+
+	dialed   atomic.Bool
+	accepted atomic.Bool               // the server's machine has accepted the socket
+	testedAt atomic.Pointer[time.Time] // as a standby connection
 }
+
+var errConnEnded = errors.New("the connection has ended")
 
 // dial connects to an address. If ip is not empty, it stands for the address's host.
 func dial(address, ip, tlsDirectory string) (*conn, error) {
@@ -38,7 +45,10 @@ func dial(address, ip, tlsDirectory string) (*conn, error) {
 		// The dialer speaks TLS by itself, to tell a refused certificate from other failures.
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			socket, err := openSocket(ctx, address, ip, tlsDirectory)
+			if c.dialed.Swap(true) {
+				return nil, errConnEnded
+			}
+			socket, err := c.openSocket(ctx, ip, tlsDirectory)
 			if err != nil {
 				c.trouble.Store(&err)
 			}
@@ -59,29 +69,56 @@ func (c *conn) close() {
 	}
 }
 
-func openSocket(ctx context.Context, address, ip, tlsDirectory string) (net.Conn, error) {
-	var dialer net.Dialer
-	if path, ok := strings.CutPrefix(address, "unix:"); ok {
-		return dialer.DialContext(ctx, "unix", path)
+func (c *conn) isReady() bool { return c.channel.GetState() == connectivity.Ready }
+
+// isInHandshake reports whether the server has accepted the socket, but has not greeted it yet.
+func (c *conn) isInHandshake() bool {
+	return c.accepted.Load() && c.channel.GetState() == connectivity.Connecting
+}
+
+func (c *conn) hasEnded() bool {
+	if !c.dialed.Load() {
+		return false
 	}
-	host, port, err := net.SplitHostPort(address)
+	state := c.channel.GetState()
+	return state != connectivity.Connecting && state != connectivity.Ready
+}
+
+func (c *conn) openSocket(ctx context.Context, ip, tlsDirectory string) (net.Conn, error) {
+	connect := func(network, address string) (net.Conn, error) {
+		socket, err := new(net.Dialer).DialContext(ctx, network, address)
+		c.accepted.Store(err == nil)
+		return socket, err
+	}
+	if path, ok := strings.CutPrefix(c.address, "unix:"); ok {
+		return connect("unix", path)
+	}
+	host, port, err := net.SplitHostPort(c.address)
 	if err != nil {
 		return nil, err
 	}
-	address = net.JoinHostPort(cmp.Or(ip, host), port)
+	address := net.JoinHostPort(cmp.Or(ip, host), port)
 	if tlsDirectory == "" {
-		return dialer.DialContext(ctx, "tcp", address)
+		return connect("tcp", address)
 	}
 	config, err := loadTLS(tlsDirectory, host)
 	if err != nil {
 		return nil, err
 	}
-	socket, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
+	socket, err := connect("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	secured := tls.Client(socket, config)
+	if err = secured.HandshakeContext(ctx); err == nil {
+		return secured, nil
+	}
+	_ = socket.Close()
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
 		err = fail(ErrCertificate, "the server's certificate is refused; compare %s and the "+
 			"address with it: %w", filepath.Join(tlsDirectory, "ca.crt"), err)
 	}
-	return socket, err
+	return nil, err
 }
 
 func loadTLS(directory, host string) (*tls.Config, error) {

@@ -11,6 +11,19 @@ func (c *Client) Master() string {
 	return s.link.conn.address
 }
 
+// Standby returns the number of standby connections that are ready.
+func (c *Client) Standby() (ready int) {
+	s, _ := c.sessionFor("/ls/local")
+	s.standby.mu.Lock()
+	defer s.standby.mu.Unlock()
+	for _, c := range s.standby.conns {
+		if c.isReady() {
+			ready++
+		}
+	}
+	return ready
+}
+
 // Expire has the cell end the session, and returns when the client knows.
 func (c *Client) Expire() {
 	s, _ := c.sessionFor("/ls/local")

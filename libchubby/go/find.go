@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
 
@@ -31,7 +33,8 @@ func (f finding) helps() bool {
 var errAsked = fail(ErrUnavailable, "it has not answered yet")
 
 // A search looks for the master, over new connections, since old ones may be silent. It asks two
-// servers at once and the others a little later; in a crowd of clients, one after the other.
+// servers at once and the others a little later. In a crowd of clients, it asks one after the
+// other, over the session's standby connections, and adds to these the ones that it opens.
 //
 // A connection costs both sides far more than a question. If a crowd answered each delay with new
 // connections, the delays would grow until all leases had ended.
@@ -67,7 +70,7 @@ func (s *session) find(ctx context.Context, besideLink bool) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.members, s.reachedBy = found.reply.Servers, s.given
+	s.members, s.masterAs, s.reachedBy = found.reply.Servers, found.reply.Address, s.given
 	if s.id == 0 {
 		if err = s.survey(ctx, found); err != nil {
 			found.master.close()
@@ -79,7 +82,7 @@ func (s *session) find(ctx context.Context, besideLink bool) (*conn, error) {
 
 // queueTime returns how long a server may need for the others of a crowd.
 func (s *session) queueTime() time.Duration {
-	if s.returnWithin == 0 {
+	if !s.isInCrowd() {
 		return 0
 	} else if left := s.leaseLeft(); left > 0 {
 		return left / 2 // The rest is for another connection.
@@ -87,10 +90,18 @@ func (s *session) queueTime() time.Duration {
 	return 4 * time.Second
 }
 
-// servers returns all that are known in a random order, with the lost master last.
+// servers returns all that are known in a random order, with the connected ones first and the lost
+// master last.
 func (h *search) servers() []string {
 	servers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(h.given, h.members))))
 	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
+	connected := 0
+	for i, server := range servers {
+		if h.standby.isReady(server) {
+			servers[i], servers[connected] = servers[connected], server
+			connected++
+		}
+	}
 	if i := slices.Index(servers, h.master); i >= 0 {
 		servers = append(slices.Delete(servers, i, i+1), h.master)
 	}
@@ -104,7 +115,7 @@ func (h *search) run(ctx context.Context) (finding, error) {
 	defer cancel()
 
 	servers, atOnce := h.servers(), 2
-	if h.returnWithin > 0 {
+	if h.isInCrowd() {
 		atOnce = 1
 	}
 	findings, latest, asked := make(chan finding), map[string]finding{}, 0
@@ -131,7 +142,7 @@ func (h *search) run(ctx context.Context) (finding, error) {
 				return f, nil
 			}
 			// In a crowd only a server that cannot help passes its turn to the next.
-			if _, again := latest[f.server]; !again && (h.returnWithin == 0 || !f.helps()) {
+			if _, again := latest[f.server]; !again && (!h.isInCrowd() || !f.helps()) {
 				askNext()
 			}
 			latest[f.server] = f
@@ -145,9 +156,9 @@ func (h *search) run(ctx context.Context) (finding, error) {
 // gap returns the time after which one more server is asked.
 func (h *search) gap(asked int) time.Duration {
 	gap := 200 * time.Millisecond
-	if h.returnWithin > 0 && !h.isAwaited() { // It only has to be back before its lease ends.
+	if h.isInCrowd() && !h.isAwaited() { // It only has to be back before its lease ends.
 		return min(max(h.queueTime(), 20*time.Millisecond), 8*time.Second)
-	} else if h.returnWithin > 0 {
+	} else if h.isInCrowd() {
 		gap = 500 * time.Millisecond << min(asked-1, 2)
 	}
 	if left := h.leaseLeft(); left > 0 { // Several servers may be silent.
@@ -191,10 +202,13 @@ func (h *search) judge(latest map[string]finding, servers int) error {
 }
 
 func (h *search) keepAsking(ctx context.Context, server string, findings chan<- finding) {
-	var kept *conn
-	defer func() { kept.close() }()
+	conns := &h.standby
+	if !h.isInCrowd() {
+		conns = new(pool)
+		defer conns.clear()
+	}
 	for round := 0; ; round++ {
-		f := h.ask(ctx, server, &kept, time.Second<<min(round/2, 2))
+		f := h.ask(ctx, server, conns, time.Second<<min(round/2, 2))
 		select {
 		case findings <- f:
 		case <-ctx.Done():
@@ -203,8 +217,11 @@ func (h *search) keepAsking(ctx context.Context, server string, findings chan<- 
 		}
 		// A cell comes back within moments. If it does not, its clients must not keep it busy.
 		pause := 100 * time.Millisecond << min(round/8, 4)
-		if h.returnWithin > 0 && !h.isAwaited() {
+		if h.isInCrowd() && !h.isAwaited() {
 			pause = max(pause, time.Second)
+		}
+		if left := h.leaseLeft(); left > 0 {
+			pause = min(pause, max(left/4, 100*time.Millisecond))
 		}
 		if !sleep(ctx, pause/2+rand.N(pause)) {
 			return
@@ -213,28 +230,27 @@ func (h *search) keepAsking(ctx context.Context, server string, findings chan<- 
 }
 
 // ask asks a server, and then the master that it names.
-func (h *search) ask(ctx context.Context, server string, kept **conn,
+func (h *search) ask(ctx context.Context, server string, conns *pool,
 	patience time.Duration) finding {
-	f := h.visit(ctx, server, kept, h.question, patience)
+	f := h.visit(ctx, server, conns, h.question, patience)
 	if f.master != nil || f.err != nil {
 		return f
 	}
-	var direct *conn
 	named := f.reply.Address
-	there := h.visit(ctx, named, &direct,
+	there := h.visit(ctx, named, conns,
 		&pb.FindMasterRequest{Cell: h.route.name, CellId: f.reply.CellId}, patience)
-	if direct.close(); there.master != nil {
+	if there.master != nil {
 		return there
 	}
 	f.err = fail(ErrUnavailable, "it names the master %s: %v", named, cmp.Or(there.err, errAsked))
 	return f
 }
 
-// visit asks one question. It leaves the connection in kept if it is worth another one.
-func (h *search) visit(ctx context.Context, server string, kept **conn,
+// visit asks one question. It leaves the connection in the pool if it is worth another one.
+func (h *search) visit(ctx context.Context, server string, conns *pool,
 	question *pb.FindMasterRequest, patience time.Duration) finding {
 	f := finding{server: server, err: errAsked}
-	if h.returnWithin > 0 || question != h.question {
+	if h.isInCrowd() || question != h.question {
 		if _, taken := h.visiting.LoadOrStore(server, true); taken {
 			return f
 		}
@@ -243,22 +259,50 @@ func (h *search) visit(ctx context.Context, server string, kept **conn,
 	if server == h.master && !sleep(ctx, time.Until(h.spared)) {
 		return f
 	}
-	if *kept == nil {
-		if *kept, f.err = dial(server, "", h.route.tls); f.err != nil {
-			return f
-		}
+	var c *conn
+	if c, f.reply, f.err = h.exchange(ctx, server, conns, question, patience); c == nil {
+		return f
 	}
-	f.reply, f.err = (*kept).findMaster(ctx, question, patience+h.queueTime())
 	if f.err == nil && h.route.id != nil && !bytes.Equal(f.reply.CellId, h.route.id) {
 		f.err = fail(ErrWrongCell, "%s does not tell the id that the table of cells names", server)
 	}
-	if f.err == nil && f.reply.Self && f.reply.Epoch >= h.question.LostEpoch && h.keepsName(server) {
-		f.master, *kept = *kept, nil
-	} else if !f.helps() {
-		(*kept).close()
-		*kept = nil
+	switch {
+	case f.err == nil && f.reply.Self && f.reply.Epoch >= h.question.LostEpoch && h.keepsName(server):
+		conns.take(c)
+		f.master = c
+	case f.helps() || ctx.Err() != nil:
+	case h.isInCrowd() && c.isInHandshake(): // A new one would start at the end of the same queue.
+	default:
+		conns.drop(c)
 	}
 	return f
+}
+
+// exchange returns the connection that it has used, if any, and the server's answer.
+//
+// A standby connection may have died unnoticed. It therefore gets only half of the remaining lease,
+// and is replaced if it does not answer.
+func (h *search) exchange(ctx context.Context, server string, conns *pool,
+	question *pb.FindMasterRequest, patience time.Duration) (*conn, *pb.FindMasterReply, error) {
+	c, err := conns.get(ctx, server, h.route.tls)
+	if err != nil {
+		return nil, nil, err
+	}
+	if left := h.leaseLeft(); h.isInCrowd() && left > 0 && c.isReady() {
+		third := max(left/3, 500*time.Millisecond)
+		brief := proto.CloneOf(question)
+		brief.WaitMs = min(brief.WaitMs, uint32(third.Milliseconds()/2))
+		reply, err := c.findMaster(ctx, brief, min(third, patience+h.queueTime()))
+		if !errors.Is(err, errNoAnswer) || ctx.Err() != nil {
+			return c, reply, err
+		}
+		conns.drop(c)
+		if c, err = conns.get(ctx, server, h.route.tls); err != nil {
+			return nil, nil, err
+		}
+	}
+	reply, err := c.findMaster(ctx, question, patience+h.queueTime())
+	return c, reply, err
 }
 
 // keepsName tells whether the cell knows the client at this server as it does at the others. At a

@@ -24,6 +24,8 @@ type link struct {
 	queued  chan struct{} // wakes the writer
 	slot    uint64        // of the latest bookmark; only the reader uses it
 
+	stopUpkeep context.CancelFunc // of the standby connections; only the session's run uses it
+
 	mu      sync.Mutex
 	lastID  uint64
 	queue   []outgoing
@@ -37,13 +39,13 @@ type outgoing struct {
 	wanted func() bool // If it is set and returns false, the request is discarded.
 }
 
-// newLink takes the connection over. Pushes go to the session, in their order among the answers.
+// newLink opens a stream on the connection. Pushes go to the session, in their order among the
+// answers.
 func newLink(s *session, c *conn) *link {
 	k := &link{conn: c, queued: make(chan struct{}, 1), claims: map[uint64]bool{}}
 	k.pending = map[uint64]chan *pb.ServerEnvelope{}
 	k.ctx, k.drop = context.WithCancelCause(s.ctx)
 	s.client.tasks.Go(func() {
-		defer c.close()
 		stream, err := c.channel.NewStream(k.ctx,
 			&grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/chubby.v1.Chubby/Sessions")
 		if err != nil {

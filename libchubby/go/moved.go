@@ -40,6 +40,9 @@ func (s *session) lookUp(ctx context.Context) (route, error) {
 
 // follow adopts a route that lookUp has returned. No search may be running.
 func (s *session) follow(r route) {
+	if r.tls != s.route.tls {
+		s.standby.clear()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.route.servers, s.route.service, s.route.tls, s.route.id = r.servers, r.service, r.tls, r.id

@@ -27,6 +27,7 @@ type session struct {
 	cancel context.CancelCauseFunc
 
 	process process
+	standby pool // connections to other replicas, in a crowd
 
 	handles  atomic.Uint64 // the last number of a handle
 	urgent   atomic.Int64  // calls for whose answer somebody waits
@@ -40,9 +41,10 @@ type session struct {
 	given, members []string // the servers as the application and as the cell name them
 	reachedBy      []string // given, at the time when a master was last found
 	master         string
+	masterAs       string // the master's address as the cell names it
 	cellID         []byte
 	nonce          uint64
-	returnWithin   time.Duration
+	returnWithin   time.Duration // Run changes it with mu held, so that others can read it too.
 	roundTrip      time.Duration
 
 	mu         sync.Mutex
@@ -56,6 +58,7 @@ type session struct {
 	unanswered []uint64 // numbers of changes, in ascending order
 	locks      map[uint64]*Lock
 	idle       map[string]*handle // by path
+	ephemerals map[string]bool    // handles of ephemeral nodes, apart from those in locks
 	held       int                // locks that the application has, and that are not lost
 	deleting   map[string]int     // unsettled deletes, by the path within the cell
 	claiming   int                // calls of Client.Claim, including their cleanup
@@ -67,7 +70,8 @@ func newSession(client *Client, c *cell, r route) *session {
 	s := &session{client: client, cell: c, route: r, cellID: r.id, locks: map[uint64]*Lock{},
 		called: make(chan struct{}, 1), holding: make(chan struct{}, 1),
 		inFlight: make(chan struct{}, maxInFlight), idle: map[string]*handle{},
-		deleting: map[string]int{}, process: thisProcess(), nonce: client.settings.newNonce()}
+		ephemerals: map[string]bool{}, deleting: map[string]int{}, process: thisProcess(),
+		nonce: client.settings.newNonce()}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	client.tasks.Go(s.run)
 	client.tasks.Go(s.guardLease)
@@ -233,6 +237,7 @@ func (s *session) run() {
 		s.master = next.address
 		next, err = s.serve(k, vain)
 		k.drop(err)
+		s.retireConn(k.conn, err)
 		s.mu.Lock()
 		wasLive := s.link == k
 		s.link, s.refused, s.trouble = nil, err, s.master+": "+err.Error()
@@ -253,6 +258,7 @@ func (s *session) run() {
 		}
 	}
 	next.close()
+	s.standby.clear()
 }
 
 // pause spreads the return of a crowd of clients if the master has asked for that. A
@@ -352,12 +358,13 @@ func (s *session) serve(k *link, vain int) (*conn, error) {
 			// Pushes may have been lost. On a new link, holders and waiters ask again.
 			return nil, fail(errNoAnswer, "the replica has become master again")
 		}
-		s.returnWithin = millis(alive.GetReturnWithinMs())
 		s.cell.answered.Store(true)
 		s.mu.Lock()
+		s.returnWithin = millis(alive.GetReturnWithinMs())
 		s.link, s.epoch, s.trouble = k, alive.GetEpoch(), ""
 		s.renew(sent, millis(alive.GetHeldMs())+millis(alive.GetLeftMs()))
 		s.mu.Unlock()
+		s.adjustStandby(k)
 		attached, immediate = true, false
 	}
 }
@@ -489,6 +496,8 @@ func (s *session) noteBookmark(b bookmark) {
 	}
 }
 
+var errSilent = fail(errNoAnswer, "the connection is silent")
+
 // expect waits for an answer that a master gives at once. If the link is silent for too long, it
 // searches beside it: the master may only be slow, and then its answer comes first.
 func (s *session) expect(k *link, answer <-chan *pb.ServerEnvelope,
@@ -529,7 +538,7 @@ func (s *session) expect(k *link, answer <-chan *pb.ServerEnvelope,
 		s.end(err)
 		return nil, nil, err
 	}
-	return nil, next, fail(errNoAnswer, "the connection is silent")
+	return nil, next, errSilent
 }
 
 // ---- pushes ----
