@@ -178,29 +178,21 @@ func (s *session) leaseLeft() time.Duration {
 	return s.leaseEnd - clock.Now()
 }
 
-// guardLease ends the contexts of locks in time. Timers stand still while the machine sleeps, so
-// it does not trust one for long. All sessions of a machine look at the same moments, which saves
-// most of the cost of waking up.
+// guardLease ends the contexts of locks in time. The end of the lease only ever moves ahead, so a
+// renewal need not wake it.
 func (s *session) guardLease() {
-	const period = 200 * time.Millisecond
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
+	for s.ctx.Err() == nil {
+		s.mu.Lock()
+		guards, end := s.checkLease() && s.held > 0, s.leaseEnd
+		s.mu.Unlock()
+		if guards {
+			clock.SleepUntil(s.ctx, end)
+			continue
+		}
 		select {
-		case <-timer.C:
 		case <-s.holding:
 		case <-s.ctx.Done():
-			return
 		}
-		s.mu.Lock()
-		if s.checkLease() {
-			now := clock.Now()
-			timer.Reset(min(s.leaseEnd-now, period-now%period))
-		}
-		if s.held == 0 {
-			timer.Stop()
-		}
-		s.mu.Unlock()
 	}
 }
 

@@ -161,7 +161,7 @@ def vet():
 def own_tests():
     """the module's tests pass on real cells, under the race detector"""
     go.driver()
-    said = go.run("go", "test", "-count=1", "-vet=off", "-v", "-parallel=4", ".")
+    said = go.run("go", "test", "-count=1", "-vet=off", "-v", "-parallel=4", "./...")
     print(*re.findall(r"\d+ locks take.*", said))
 
 
