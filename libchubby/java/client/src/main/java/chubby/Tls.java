@@ -9,6 +9,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
+import java.security.MessageDigest;
 import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
@@ -32,6 +33,9 @@ final class Tls {
     private static final int SEQUENCE = 0x30;
     private static final int OCTET_STRING = 0x04;
     private static final byte[] VERSION_0 = {0x02, 1, 0};
+
+    /** The digest of the last key pair that matched, since the check costs milliseconds. */
+    private static volatile byte[] lastMatch;
 
     private Tls() {
     }
@@ -96,6 +100,12 @@ final class Tls {
         }
         PrivateKey key = KeyFactory.getInstance(algorithm)
                 .generatePrivate(new PKCS8EncodedKeySpec(der));
+        MessageDigest digest = MessageDigest.getInstance("SHA-256");
+        digest.update(certified.getEncoded());
+        byte[] pair = digest.digest(der);
+        if (Arrays.equals(pair, lastMatch)) {
+            return key;
+        }
         Signature proof =
                 Signature.getInstance(algorithm.equals("EC") ? "SHA256withECDSA" : "SHA256withRSA");
         proof.initSign(key);
@@ -104,6 +114,7 @@ final class Tls {
         if (!proof.verify(signature)) {
             throw new GeneralSecurityException("tls.key is not the key of tls.crt");
         }
+        lastMatch = pair;
         return key;
     }
 
