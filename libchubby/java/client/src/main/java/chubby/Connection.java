@@ -62,9 +62,19 @@ final class Connection {
         return socket;
     }
 
+    /** Tells whether the server's machine has accepted the connection, and has not closed it. */
+    boolean isEstablished() {
+        Channel open = socket;
+        return open != null && open.isActive();
+    }
+
+    boolean isIntact() {
+        return loop.failures == earlierFailures;
+    }
+
     /** Throws if a failure on the network thread may have lost a message of this connection. */
     void checkIntact() {
-        if (loop.failures != earlierFailures) {
+        if (!isIntact()) {
             throw new IllegalStateException("the network thread failed", loop.lastFailure);
         }
     }

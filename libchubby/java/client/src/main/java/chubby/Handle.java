@@ -40,6 +40,7 @@ final class Handle extends Recoverable {
 
     private Calls.Call call;
     private boolean wasRepeated;
+    private boolean isEphemeral;
     private long ticket;
     /** Takes the end of the wait, while the handle is in the lock's queue. */
     private Calls.Outcome waiter;
@@ -111,6 +112,7 @@ final class Handle extends Recoverable {
             if (answer != null && answer.hasOpen()) {
                 id = answer.getOpen().getHandle();
                 instance = answer.getOpen().getStat().getInstance();
+                isEphemeral = answer.getOpen().getStat().getEphemeral();
             }
             // A spare handle would keep an ephemeral node alive. The push that ends a wait could
             // come during the next attempt, and a repeated Acquire may have waited unnoticed.
@@ -145,6 +147,11 @@ final class Handle extends Recoverable {
 
     boolean isQueued() {
         return waiter != null;
+    }
+
+    /** Tells whether the handle holds or awaits a lock, or keeps an ephemeral node. */
+    boolean needsLease() {
+        return loss == null && (grant != null || isQueued() || isEphemeral);
     }
 
     /** Asks whether the wait has ended or a waiter has come, because a push may be lost. */

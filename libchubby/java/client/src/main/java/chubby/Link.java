@@ -48,6 +48,7 @@ final class Link extends Recoverable {
     /** With one more request, a batch is still within the cell's limits for a message. */
     private static final int BATCH_BYTES = 256 * 1024;
     private static final int BATCH_REQUESTS = 1024;
+    private static final long NEVER = -1;
     static final int LANE = 1;
     static final MethodDescriptor<byte[], byte[]> SESSIONS =
             MethodDescriptor.newBuilder(new Bytes(), new Bytes())
@@ -55,6 +56,9 @@ final class Link extends Recoverable {
                     .setFullMethodName("chubby.v1.Chubby/Sessions").build();
 
     final String address;
+    final SocketAddress target;
+    /** When the last message arrived, or NEVER. */
+    long heardMs = NEVER;
     Consumer<ServerEnvelope> onPush = push -> { };
     /** Sees each answer and push before it is handled. */
     Consumer<ServerEnvelope> onEnvelope = envelope -> { };
@@ -72,6 +76,10 @@ final class Link extends Recoverable {
     private int expected;
     private Owner.Timer timer;
     private long lastId;
+    /** When the first message after the last received one was sent, or NEVER. */
+    private long askedMs = NEVER;
+    /** The connection has passed to another link, so this one must not close it. */
+    private boolean hasSuccessor;
     private final Set<Long> onSideLane = new HashSet<>();
     private volatile long sideLane = LANE + 1;
     private volatile boolean isClosed;
@@ -80,10 +88,17 @@ final class Link extends Recoverable {
 
     /** This reads files and may load much code, so it must not run on the owner. */
     Link(Cell cell, String address, SocketAddress target, Path tls, Consumer<Wire.Error> onEnd) {
+        this(cell, address, target, new Connection(cell.threads.loop(), address, target, tls),
+                onEnd);
+    }
+
+    private Link(Cell cell, String address, SocketAddress target, Connection connection,
+            Consumer<Wire.Error> onEnd) {
         this.cell = cell;
         this.address = address;
+        this.target = target;
+        this.connection = connection;
         this.onEnd = onEnd;
-        connection = new Connection(cell.threads.loop(), address, target, tls);
         try {
             stream = connection.channel.newCall(SESSIONS, CallOptions.DEFAULT);
             stream.start(new Listener(), new Metadata());
@@ -92,6 +107,35 @@ final class Link extends Recoverable {
             abandon(e);
             throw e;
         }
+    }
+
+    /** Ends the stream, and returns a link with a new stream on the same connection. */
+    Link reopen() {
+        isClosed = true;
+        stream.cancel("the session has left this stream", null);
+        Link next = new Link(cell, address, target, connection, why -> { });
+        next.heardMs = heardMs;
+        hasSuccessor = true;
+        return next;
+    }
+
+    boolean isUsable() {
+        return !isDown() && connection.isIntact();
+    }
+
+    /** Tells whether the server has accepted the connection, but has not sent a message yet. */
+    boolean isInHandshake() {
+        return heardMs == NEVER && connection.isEstablished();
+    }
+
+    /** Returns how long the server has been silent since it was sent a request. */
+    long silenceMs() {
+        return askedMs == NEVER ? 0 : Deadline.nowMs() - askedMs;
+    }
+
+    /** The answers to earlier requests are ignored from now on. */
+    void forgetCalls() {
+        unanswered.clear();
     }
 
     void send(ClientEnvelope.Builder request, Consumer<ServerEnvelope> onAnswer) {
@@ -151,6 +195,7 @@ final class Link extends Recoverable {
             batch.clear();
             batchBytes = 0;
             isIdle = false;
+            askedMs = askedMs == NEVER ? Deadline.nowMs() : askedMs;
             connection.checkIntact();
             stream.sendMessage(message);
         }
@@ -169,6 +214,8 @@ final class Link extends Recoverable {
     }
 
     private void receivedAll(List<ServerEnvelope> envelopes) {
+        heardMs = Deadline.nowMs();
+        askedMs = NEVER;
         // After several answers, several requests will follow.
         isIdle = envelopes.size() == 1;
         expected = isIdle ? 0 : expected + envelopes.size();
@@ -196,6 +243,9 @@ final class Link extends Recoverable {
     /** No callback runs afterwards. */
     void close() {
         isClosed = true;
+        if (hasSuccessor) {
+            return;
+        }
         try {
             unanswered.clear();
             connection.channel.shutdownNow();
@@ -228,8 +278,10 @@ final class Link extends Recoverable {
         if (failure != null) {
             end(error(Wire.Code.UNAVAILABLE, Names.cut(failure.toString(), 200)));
         }
-        connection.closeSocket();
-        connection.channel.shutdownNow();
+        if (!hasSuccessor) {
+            connection.closeSocket();
+            connection.channel.shutdownNow();
+        }
     }
 
     static Wire.Error error(Wire.Code code, String message) {
@@ -238,12 +290,13 @@ final class Link extends Recoverable {
 
     private void end(Wire.Error why) {
         if (!isClosed) {
-            close();
+            isClosed = true;
             try {
                 onEnd.accept(why);
             } catch (Throwable e) {
                 cell.failed(e);
             }
+            close();
         }
     }
 

@@ -15,8 +15,9 @@ import java.util.Map;
 import java.util.concurrent.ThreadLocalRandom;
 
 /**
- * One search for the master, over new connections, since old ones may be silent. It ends only when
- * a replica says of itself that it is the master, so a replica that names a dead one costs no time.
+ * One search for the master. It ends only when a replica says of itself that it is the master, so a
+ * replica that names a dead one costs no time. Old connections may be silent, so it opens new ones,
+ * unless the session has {@link Standbys}.
  *
  * <p>A master with many clients tells them over how much time to spread their return. A session
  * for which no caller waits then rests for a random part of it, and asks one replica at a time.
@@ -49,6 +50,10 @@ final class Search extends Recoverable {
         SocketAddress target;
         /** Whether the current attempt has already been restarted at a new IP address. */
         boolean wasRedirected;
+        /** Whether the link is a standby connection that has not answered in this search. */
+        boolean isUnproven;
+        /** Whether a replica has named it as the master. */
+        boolean wasNamed;
         boolean isChosen;
         boolean isAsked;
         /** When it is asked next, or when its answer is overdue. */
@@ -78,6 +83,8 @@ final class Search extends Recoverable {
     /** Until then a master that has the session's link gets no second connection. */
     private final long sparedUntilMs;
     private long restUntilMs;
+    /** Until then a silent standby connection is replaced only if it leads to the master. */
+    private long replaceAtMs;
     private long choseMs;
     private int chosen;
     private Server master;
@@ -130,11 +137,16 @@ final class Search extends Recoverable {
         }
     }
 
-    /** Closes the connections that the session has not adopted. */
+    /** Gives up the connections that the session has not adopted. */
     @Override
     void recover() {
         cell.isLoadingGrpc = false;
-        servers.values().forEach(Search::hangUp);
+        for (Server server : servers.values()) {
+            if (server.link != null) {
+                session.standbys.keep(server.link);
+                server.link = null;
+            }
+        }
     }
 
     /** Runs on a worker thread, because DNS may be silent. */
@@ -175,6 +187,7 @@ final class Search extends Recoverable {
             return -1;
         }
         judge();
+        servers.values().forEach(this::takeStandby);
         long wakeMs = Math.min(now + LOOK_MS, master != null ? surveyUntilMs : choose(now));
         next = null;
         for (Server server : servers.values()) {
@@ -199,15 +212,64 @@ final class Search extends Recoverable {
         if (now < sparedUntilMs && session.isLinkedTo(server.address)) {
             return sparedUntilMs;
         }
+        if (server.link == null && session.isLinkedTo(server.address) && !server.wasNamed
+                && servers.values().stream().anyMatch(other -> other.isUnproven)) {
+            // A standby connection will tell whether this master is worth a second connection.
+            return now + LOOK_MS;
+        }
         if (server.dueMs <= now && server.isAsked) {
-            ended(server, Link.error(Wire.Code.UNAVAILABLE, "no answer"));
-            return now;
+            return judgeSilence(server, now);
         } else if (server.dueMs <= now && server.link == null) {
             next = next == null || server.dueMs < next.dueMs ? server : next;
         } else if (server.dueMs <= now) {
             ask(server);
         }
         return server.dueMs;
+    }
+
+    /** A master that steps down leaves a standby connection, which beats a pending handshake. */
+    private void takeStandby(Server server) {
+        Link link = server.link == null || server.link.isInHandshake()
+                ? session.standbys.take(server.address) : null;
+        if (link != null) {
+            hangUp(server);
+            server.dueMs = Math.min(server.dueMs, Deadline.nowMs());
+            server.link = link;
+            server.target = link.target;
+            server.isUnproven = !link.isInHandshake();
+            server.isAsked = false;
+            link.onEnd = why -> ended(server, why);
+        }
+    }
+
+    /** Decides whether to give up a silent connection, and returns when to look again. */
+    private long judgeSilence(Server server, long now) {
+        if (session.isInCrowd() && server.link != null && server.link.isInHandshake()
+                && server.link.silenceMs() < Standbys.GREETING_MS) {
+            // A new connection would only go to the end of the server's queue.
+            return now + LOOK_MS;
+        }
+        if (server.isUnproven && !server.wasNamed) {
+            // The whole cell may be paused, and any one replica can name the master.
+            if (now < replaceAtMs || servers.values().stream().anyMatch(other -> other.link != null
+                    && other.link.isInHandshake() && !other.address.equals(lostAddress))) {
+                return now + LOOK_MS;
+            }
+            replaceAtMs = now + proofMs();
+        }
+        ended(server, Link.error(Wire.Code.UNAVAILABLE, "no answer"));
+        return now;
+    }
+
+    /** Returns the time for a standby connection's answer. The rest of the lease can replace it. */
+    private long proofMs() {
+        return withinLease(QUEUE_MS, 2);
+    }
+
+    /** Shortens a wait to a fraction of the remaining lease, as long as that runs. */
+    private long withinLease(long waitMs, int parts) {
+        long leftMs = session.leaseLeftMs();
+        return leftMs > 0 ? Math.min(waitMs, Math.max(2 * AGAIN_MS, leftMs / parts)) : waitMs;
     }
 
     /** Keeps resolving a server's name, and leaves an IP address that it no longer has. */
@@ -229,11 +291,11 @@ final class Search extends Recoverable {
      */
     private long queueMs() {
         long leftMs = session.leaseLeftMs();
-        return session.returnWithinMs == 0 ? 0 : leftMs > 0 ? leftMs / 2 : QUEUE_MS;
+        return !session.isInCrowd() ? 0 : leftMs > 0 ? leftMs / 2 : QUEUE_MS;
     }
 
     private boolean isCalmCrowd() {
-        return session.returnWithinMs > 0 && session.isCalm();
+        return session.isInCrowd() && session.isCalm();
     }
 
     /** Adds a server to those that are asked, if it is time. Returns when to call it again. */
@@ -245,10 +307,16 @@ final class Search extends Recoverable {
         if (isCalmCrowd() && chosen > 0) {
             // It only has to be back before its lease expires.
             gapMs = Math.min(queueMs() / 2, QUEUE_MS);
-        } else if (session.returnWithinMs > 0 && chosen > 0) {
+        } else if (session.isInCrowd() && chosen > 0) {
             long leftMs = session.leaseLeftMs();
             gapMs = Math.min(500L << Math.min(chosen - 1, 4),
                     leftMs > 0 ? leftMs / ASKED_IN_TIME : Long.MAX_VALUE);
+        }
+        Server connected = servers.values().stream().filter(server -> !server.isChosen
+                && server.link != null && !server.address.equals(lostAddress)).findFirst()
+                .orElse(null);
+        if (connected != null) {
+            gapMs = Math.min(gapMs, withinLease(ELECTION_MS, 8));
         }
         boolean allFailed = servers.values().stream().filter(server -> server.isChosen)
                 .allMatch(server -> server.attempts > 0 && !server.isOwn);
@@ -256,7 +324,7 @@ final class Search extends Recoverable {
             return choseMs + gapMs;
         }
         for (Server server : servers.values()) {
-            if (!server.isChosen) {
+            if (!server.isChosen && (connected == null || server == connected)) {
                 server.isChosen = true;
                 choseMs = now;
                 chosen++;
@@ -320,13 +388,16 @@ final class Search extends Recoverable {
 
     private void ask(Server server) {
         server.isAsked = true;
-        server.dueMs = Deadline.nowMs() + QUESTION_MS + Math.max(ANSWER_MS, queueMs());
+        long limitMs = server.isUnproven ? proofMs() : QUESTION_MS + Math.max(ANSWER_MS, queueMs());
+        int heldMs = master == null ? (int) Math.min(QUESTION_MS, limitMs / 2) : 0;
+        server.dueMs = Deadline.nowMs() + limitMs;
         server.link.send(ClientEnvelope.newBuilder().setFindMaster(FindMasterRequest.newBuilder()
                 .setCell(cell.wantedName()).setCellId(cellId).setLostEpoch(session.epoch)
-                .setWaitMs(master == null ? QUESTION_MS : 0)), answer -> answered(server, answer));
+                .setWaitMs(heldMs)), answer -> answered(server, answer));
     }
 
     private static void hangUp(Server server) {
+        server.isUnproven = false;
         if (server.link != null) {
             server.link.close();
             server.link = null;
@@ -334,7 +405,15 @@ final class Search extends Recoverable {
     }
 
     private void ended(Server server, Wire.Error why) {
+        boolean wasUnproven = server.isUnproven;
         hangUp(server);
+        if (wasUnproven) {
+            // The end of an old connection says nothing about its server.
+            server.isAsked = false;
+            server.dueMs = Deadline.nowMs();
+            session.wake();
+            return;
+        }
         master = server == master ? null : master;
         if (server.target != null) {
             cell.endpoint(server.address).failed(server.target);
@@ -343,8 +422,8 @@ final class Search extends Recoverable {
     }
 
     private void note(Server server, Wire.Error trouble, boolean isOwn) {
-        long pauseMs = Math.max(AGAIN_MS << Math.min(server.attempts++ / 4, 4),
-                isCalmCrowd() ? 1000 : 0);
+        long pauseMs = withinLease(Math.max(AGAIN_MS << Math.min(server.attempts++ / 4, 4),
+                isCalmCrowd() ? 1000 : 0), 4);
         server.isAsked = false;
         server.wasRedirected = false;
         server.isOwn = isOwn;
@@ -360,6 +439,7 @@ final class Search extends Recoverable {
 
     private void answered(Server server, ServerEnvelope answer) {
         FindMasterReply found = answer.getFindMaster();
+        server.isUnproven = false;
         server.cellId = answer.hasError() ? answer.getError().getCellId() : found.getCellId();
         if (answer.hasError()) {
             note(server, answer.getError(),
@@ -377,6 +457,7 @@ final class Search extends Recoverable {
             } else if (master == null && servers.size() < MAX_SERVERS) {
                 Server named = servers.computeIfAbsent(found.getAddress(), Server::new);
                 named.isChosen = true;
+                named.wasNamed = true;
                 if (!named.isAsked) {
                     named.dueMs = Math.min(named.dueMs,
                             named.attempts == 0 ? DUE_FIRST : Deadline.nowMs() + AGAIN_MS);

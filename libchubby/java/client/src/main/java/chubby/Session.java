@@ -43,6 +43,7 @@ final class Session extends Recoverable {
     final Map<Long, Handle> handles = new HashMap<>();
     final SpareHandles spares = new SpareHandles(this);
     final Deletions deletions = new Deletions(this);
+    final Standbys standbys;
     /** What each server said last, for the message of a timeout. */
     final Map<String, String> troubles = new TreeMap<>();
     List<String> members = List.of();
@@ -91,6 +92,7 @@ final class Session extends Recoverable {
 
     Session(Cell cell) {
         this.cell = cell;
+        standbys = new Standbys(this);
         nonce = cell.settings.newNonce();
         leaseMs = cell.settings.lease.toMillis();
         connectBy = Deadline.after(cell.settings.connectTimeout);
@@ -102,6 +104,11 @@ final class Session extends Recoverable {
 
     boolean needsMaster() {
         return needsMaster && ended == null && (cell.wasReached || !connectBy.hasPassed());
+    }
+
+    /** Tells whether the cell has so many clients that handshakes may wait in a queue. */
+    boolean isInCrowd() {
+        return returnWithinMs > 0;
     }
 
     /** Tells whether no caller expects an answer soon. */
@@ -256,6 +263,7 @@ final class Session extends Recoverable {
         if (isSafe && !wasSafe) {
             new ArrayList<>(handles.values()).forEach(Handle::deliver);
         }
+        standbys.review();
     }
 
     /** A timer does not notice that the machine has slept, so it looks once a second. */
@@ -465,6 +473,11 @@ final class Session extends Recoverable {
 
     void dropLink(Wire.Error why) {
         troubles.put(link.address, why.getMessage());
+        if (isInCrowd() && (why.getCode() == Wire.Code.NOT_MASTER
+                || why.getCode() == Wire.Code.EPOCH_CHANGED)) {
+            // The connection is sound, and its replica may be the next master too.
+            standbys.keep(link.reopen());
+        }
         closeLink();
         // A master that takes no session must not be asked without a pause.
         schedule(Math.min(50L * vainLinks, 1000), () -> {
@@ -500,6 +513,7 @@ final class Session extends Recoverable {
         new ArrayList<>(handles.values()).forEach(Handle::checkHeld);
         watchLease();
         closeLink();
+        standbys.close();
         spares.endPeriod();
         needsMaster = true;
         wake();
@@ -537,6 +551,7 @@ final class Session extends Recoverable {
         }
         wake();
         closeLink();
+        standbys.close();
         cell.owner.cancel(leaseTimer);
         new ArrayList<>(handles.values()).forEach(handle -> handle.lose(ended.getMessage()));
         calls.failAll(ended);
@@ -652,6 +667,7 @@ final class Session extends Recoverable {
             if (needsMaster) {
                 return true;
             }
+            standbys.openWanted();
             awaitNews(cell.wasReached ? Long.MAX_VALUE : connectBy.leftNs());
         }
         return false;

@@ -157,7 +157,7 @@ class FaultTest {
             CompletableFuture<Long> leftMs = new CompletableFuture<>();
             relay.passes = request -> {
                 if (request.hasFindMaster() && lost.get() > 0) {
-                    session.cell.run(() -> leftMs.complete(session.leaseLeftMs()));
+                    leftMs.complete(session.leaseLeftMs());
                 }
                 return !request.hasKeepAlive() || lost.getAndIncrement() > 0;
             };

@@ -3,10 +3,12 @@ package chubby;
 import chubby.internal.Wire;
 import chubby.internal.Wire.ClientEnvelope;
 import chubby.internal.Wire.ServerEnvelope;
+import io.grpc.Attributes;
 import io.grpc.Metadata;
 import io.grpc.Server;
 import io.grpc.ServerCall;
 import io.grpc.ServerServiceDefinition;
+import io.grpc.ServerTransportFilter;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.io.IOException;
@@ -14,6 +16,7 @@ import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 
 /** Stands before a cell of one replica, and lets a test lose or refuse single messages. */
@@ -27,6 +30,10 @@ final class Relay implements AutoCloseable {
     volatile int returnWithinMs;
     /** The most requests that one message has had. */
     volatile int largestBatch;
+    /** The addresses of further relays, which seem to be the other replicas. */
+    volatile List<String> others = List.of();
+    final AtomicInteger connections = new AtomicInteger();
+    final AtomicInteger answers = new AtomicInteger();
 
     private final Threads threads = new Threads();
     private final Cell cell = new Cell(null, threads, "local");
@@ -38,6 +45,13 @@ final class Relay implements AutoCloseable {
         this.replica = replica;
         cell.run(threads::start);
         server = NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0))
+                .addTransportFilter(new ServerTransportFilter() {
+                    @Override
+                    public Attributes transportReady(Attributes attributes) {
+                        connections.incrementAndGet();
+                        return attributes;
+                    }
+                })
                 .addService(ServerServiceDefinition.builder("chubby.v1.Chubby")
                         .addMethod(Link.SESSIONS, this::serve).build()).build().start();
     }
@@ -52,6 +66,11 @@ final class Relay implements AutoCloseable {
             answer(newest, ServerEnvelope.newBuilder().setCallId(request.getCallId())
                     .setError(Link.error(code, "the relay refuses")));
         });
+    }
+
+    /** Leaves the existing streams open, but never answers on them again. */
+    void mute() {
+        cell.run(() -> newest = null);
     }
 
     void cut() {
@@ -102,7 +121,7 @@ final class Relay implements AutoCloseable {
 
             @Override
             public void onCancel() {
-                cell.run(() -> link.close());
+                cell.run(link::close);
             }
         };
     }
@@ -121,7 +140,8 @@ final class Relay implements AutoCloseable {
 
     private void answer(ServerCall<byte[], byte[]> call, ServerEnvelope.Builder reply) {
         if (reply.hasFindMaster()) {
-            reply.getFindMasterBuilder().setAddress(address()).clearServers().addServers(address());
+            reply.getFindMasterBuilder().setAddress(address()).clearServers().addServers(address())
+                    .addAllServers(others);
         } else if (reply.hasCreateSession()) {
             reply.getCreateSessionBuilder().setReturnWithinMs(returnWithinMs);
         } else if (reply.hasKeepAlive()) {
@@ -131,6 +151,7 @@ final class Relay implements AutoCloseable {
             call.sendMessage(Wire.Lanes.newBuilder().addLanes(Wire.Lane.newBuilder()
                     .setLane(Link.LANE).setEnvelope(reply.build().toByteString())).build()
                     .toByteArray());
+            answers.incrementAndGet();
         }
     }
 
