@@ -84,3 +84,16 @@ def class_path(module: str = "client", top: str = TOP) -> list[str]:
 
 def command(main: str, module: str = "client", top: str = TOP) -> list[str]:
     return ["java", *FLAGS, "-cp", ":".join(class_path(module, top)), main]
+
+
+def fleet_holder() -> list[str]:
+    """Returns the command of FleetHolder, without its arguments PATH_PREFIX and COUNT."""
+    jar = class_path()[1]
+    source = os.path.join(TOP, "test", "java", "bench", "FleetHolder.java")
+    classes = os.path.join(ROOM, "fleet")
+    compiled = os.path.join(classes, "FleetHolder.class")
+    with alone():
+        if not os.path.exists(compiled) or os.path.getmtime(compiled) < os.path.getmtime(source):
+            subprocess.run(["javac", *(f"-J{flag}" for flag in FLAGS), "-proc:none", "-cp", jar,
+                            "-d", classes, source], check=True)
+    return ["java", *FLAGS, "-cp", f"{classes}:{jar}", "FleetHolder"]
