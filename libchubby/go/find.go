@@ -10,9 +10,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
@@ -43,6 +42,8 @@ type search struct {
 	question *pb.FindMasterRequest
 	visiting sync.Map  // addresses of the servers that get no second connection now
 	spared   time.Time // Until then the master has the session's link, and gets no other connection.
+
+	backup atomic.Pointer[conn] // the latest connection beside a silent standby connection
 }
 
 // find returns a connection to the master. It fails only if ctx ends, or the session must.
@@ -221,7 +222,7 @@ func (h *search) keepAsking(ctx context.Context, server string, findings chan<- 
 			pause = max(pause, time.Second)
 		}
 		if left := h.leaseLeft(); left > 0 {
-			pause = min(pause, max(left/4, 100*time.Millisecond))
+			pause = min(pause, max(left/4, 200*time.Millisecond))
 		}
 		if !sleep(ctx, pause/2+rand.N(pause)) {
 			return
@@ -259,9 +260,13 @@ func (h *search) visit(ctx context.Context, server string, conns *pool,
 	if server == h.master && !sleep(ctx, time.Until(h.spared)) {
 		return f
 	}
-	var c *conn
-	if c, f.reply, f.err = h.exchange(ctx, server, conns, question, patience); c == nil {
-		return f
+	c, err := conns.get(ctx, server, h.route.tls)
+	if err != nil {
+		return finding{server: server, err: err}
+	} else if patience += h.queueTime(); h.isInCrowd() && c.isReady() {
+		c, f.reply, f.err = h.askStandby(ctx, c, question, patience)
+	} else {
+		f.reply, f.err = c.findMaster(ctx, question, patience)
 	}
 	if f.err == nil && h.route.id != nil && !bytes.Equal(f.reply.CellId, h.route.id) {
 		f.err = fail(ErrWrongCell, "%s does not tell the id that the table of cells names", server)
@@ -276,33 +281,6 @@ func (h *search) visit(ctx context.Context, server string, conns *pool,
 		conns.drop(c)
 	}
 	return f
-}
-
-// exchange returns the connection that it has used, if any, and the server's answer.
-//
-// A standby connection may have died unnoticed. It therefore gets only half of the remaining lease,
-// and is replaced if it does not answer.
-func (h *search) exchange(ctx context.Context, server string, conns *pool,
-	question *pb.FindMasterRequest, patience time.Duration) (*conn, *pb.FindMasterReply, error) {
-	c, err := conns.get(ctx, server, h.route.tls)
-	if err != nil {
-		return nil, nil, err
-	}
-	if left := h.leaseLeft(); h.isInCrowd() && left > 0 && c.isReady() {
-		third := max(left/3, 500*time.Millisecond)
-		brief := proto.CloneOf(question)
-		brief.WaitMs = min(brief.WaitMs, uint32(third.Milliseconds()/2))
-		reply, err := c.findMaster(ctx, brief, min(third, patience+h.queueTime()))
-		if !errors.Is(err, errNoAnswer) || ctx.Err() != nil {
-			return c, reply, err
-		}
-		conns.drop(c)
-		if c, err = conns.get(ctx, server, h.route.tls); err != nil {
-			return nil, nil, err
-		}
-	}
-	reply, err := c.findMaster(ctx, question, patience+h.queueTime())
-	return c, reply, err
 }
 
 // keepsName tells whether the cell knows the client at this server as it does at the others. At a

@@ -50,6 +50,7 @@ func crowded(t *testing.T, others int) (s *session, master *replica, rest []*rep
 	master = newReplica(t, "")
 	s = &session{returnWithin: 2 * time.Second, leaseEnd: clock.Now() + time.Hour, master: master.address}
 	s.route.servers = []string{master.address}
+	t.Cleanup(func() { s.standby.clear() })
 	for range others {
 		rest = append(rest, newReplica(t, master.address))
 		s.route.servers = append(s.route.servers, rest[len(rest)-1].address)

@@ -6,7 +6,10 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
@@ -22,8 +25,9 @@ const (
 	// A question at this interval finds dead connections, and keeps load balancers from forgetting
 	// live ones.
 	standbyTestInterval = 30 * time.Second
-	// The replicas and gRPC allow a handshake the same time.
-	standbyTestTimeout = 20 * time.Second
+	// A standby connection is given up after this long without an answer. The replicas and gRPC
+	// allow a handshake the same time.
+	standbyTimeout = 20 * time.Second
 )
 
 // standbyPeriod returns the time within which a holder opens or restores all its standby
@@ -69,6 +73,70 @@ func (s *session) retireConn(c *conn, why error) {
 		s.standby.put(c)
 	} else {
 		c.close()
+	}
+}
+
+// askStandby asks over an established connection, and returns the one that has answered.
+//
+// Silence may mean that the connection has died unnoticed, or that the replica is slow. After at
+// most half of the remaining lease, the question is therefore repeated over a backup connection,
+// and the first answer counts. While the backup waits for its handshake, the cell is probably slow,
+// so only a replica that was named as the master gets another one.
+func (h *search) askStandby(ctx context.Context, c *conn, question *pb.FindMasterRequest,
+	patience time.Duration) (*conn, *pb.FindMasterReply, error) {
+	isNamed := question != h.question
+	if left := h.leaseLeft(); left > 0 {
+		patience = min(patience, max(left/3, time.Second))
+		question = proto.CloneOf(question)
+		question.WaitMs = min(question.WaitMs, uint32(max(left/6, time.Second/2).Milliseconds()))
+	}
+	type result struct {
+		from  *conn
+		reply *pb.FindMasterReply
+		err   error
+	}
+	results := make(chan result, 2)
+	var askers sync.WaitGroup
+	defer askers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ask := func(c *conn) {
+		askers.Go(func() {
+			reply, err := c.findMaster(ctx, question, standbyTimeout)
+			results <- result{c, reply, err}
+		})
+	}
+	ask(c)
+	var backup *conn
+	for overdue := time.After(millis(question.WaitMs) + patience); ; {
+		select {
+		case <-overdue:
+			if other := h.backup.Load(); !isNamed && other != nil && other.isInHandshake() {
+				overdue = time.After(patience)
+			} else if backup, _ = dial(c.address, "", h.route.tls); backup != nil {
+				h.backup.Store(backup)
+				ask(backup)
+			}
+		case r := <-results:
+			hasAnswer := r.err == nil || toldIn(r.err) != nil
+			switch {
+			case backup == nil:
+			case r.from == c && !hasAnswer && ctx.Err() == nil: // It was dead: the backup remains.
+				h.standby.put(backup)
+				c, backup = backup, nil
+				continue
+			case r.from == backup && hasAnswer:
+				h.standby.put(backup)
+			case r.from == backup && ctx.Err() == nil: // The replica may only refuse new connections.
+				backup.close()
+				backup = nil
+				continue
+			default:
+				backup.close()
+				r.from = c
+			}
+			return r.from, r.reply, r.err
+		}
 	}
 }
 
@@ -128,7 +196,7 @@ func (u *upkeep) visit(ctx context.Context, server string) {
 	now := time.Now()
 	c.testedAt.Store(&now)
 	u.session.client.tasks.Go(func() {
-		reply, err := c.findMaster(ctx, u.question, standbyTestTimeout)
+		reply, err := c.findMaster(ctx, u.question, standbyTimeout)
 		if len(reply.GetServers()) > 0 {
 			u.learn(reply.Servers)
 		} else if ctx.Err() == nil && !(finding{reply: reply, err: err}).helps() {

@@ -21,6 +21,7 @@ type standbyReplica struct {
 	server *grpc.Server
 	latest atomic.Value // the client's address on the latest connection that it has answered
 	dead   atomic.Value // the client's address on a connection that gets no answers
+	isSlow atomic.Bool  // it answers on the latest connection only, when a third question has come
 }
 
 // newStandbyReplica listens, but greets no connection before serve is called.
@@ -36,7 +37,9 @@ func newStandbyReplica(t *testing.T, master *standbyReplica) *standbyReplica {
 	r.server = grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		r.questions.Add(1)
 		from, _ := peer.FromContext(stream.Context())
-		if from.Addr.String() == r.dead.Load() {
+		for r.isSlow.Load() && r.questions.Load() < 3 && sleep(stream.Context(), time.Millisecond) {
+		}
+		if at := from.Addr.String(); at == r.dead.Load() || r.isSlow.Load() && at != r.latest.Load() {
 			<-stream.Context().Done()
 			return stream.Context().Err()
 		}
@@ -114,6 +117,18 @@ func TestDeadStandbySparesLease(t *testing.T) {
 		r.dead.Store(r.latest.Load())
 	}
 	findWithin(t, s, 8*time.Second) // A holder has this much left when it suspects its master.
+}
+
+// Replacing the connections to a slow replica would make it slower still.
+func TestSlowStandbyIsKept(t *testing.T) {
+	t.Parallel()
+	master := newStandbyReplica(t, nil).serve()
+	s := inCrowd(t, master)
+	c := connectStandby(t, s, master)
+	master.isSlow.Store(true)
+	if findWithin(t, s, 6*time.Second) != c || master.connections.Load() != 2 {
+		t.Fatalf("the connection was replaced, or there were %d", master.connections.Load())
+	}
 }
 
 func TestCrowdKeepsHandshake(t *testing.T) {
