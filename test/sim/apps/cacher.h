@@ -176,7 +176,8 @@ void sim_check_cachers_end(struct world *w);
 struct sim_waits {
 	int64_t leases_until_ns, former_until_ns;
 	struct {
-		int64_t due_ns; /* of its latest request */
+		int64_t due_ns;         /* of its latest request */
+		int64_t change_true_ns; /* when its latest request that may wait arrived */
 		struct sim_wait {
 			uint64_t session, number;
 			int64_t arrived_true_ns, due_ns;

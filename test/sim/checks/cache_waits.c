@@ -10,6 +10,8 @@
 /* A tick comes late if the clock changes its rate meanwhile, or the host has much to do. */
 #define SLACK_NS (100 * NS_PER_MS)
 #define BUSY_SLACK_NS (500 * NS_PER_MS)
+/* A change with many readers invalidates their copies in several consecutive ticks. */
+#define INVALIDATED_WITHIN_NS (10 * NS_PER_MS)
 
 static bool creation_may_wait(const struct cell *c, struct bytes path)
 {
@@ -58,11 +60,31 @@ void sim_waits_request(struct host *h, struct sim_waits *k, uint32_t app, const 
 	if (sim_is_gray_app(w, app) && app == GRAY_NEIGHBOUR)
 		return;
 	due_ns = later(sim_host_now(h), k->apps[app].due_ns);
-	if (may_wait(h->cell, r))
+	if (may_wait(h->cell, r)) {
 		due_ns = later(due_ns, later(k->leases_until_ns, k->former_until_ns));
+		k->apps[app].change_true_ns = w->now_ns;
+	}
 	k->apps[app].due_ns = due_ns;
 	k->apps[app].requests[r->number % WAITS_OF_APP] = (struct sim_wait){
 		sim_host_serves(h) ? r->session.n : 0, r->number, w->now_ns, due_ns};
+}
+
+/* A reader whose copy is not invalidated yet can still extend its lease, and the change must wait
+ * for that lease too. */
+static void lease_given(const struct world *w, struct sim_waits *k, int64_t until_ns)
+{
+	k->leases_until_ns = later(k->leases_until_ns, until_ns);
+	for (uint32_t i = 0; i < w->options->clients; i++) {
+		if (w->now_ns - k->apps[i].change_true_ns > INVALIDATED_WITHIN_NS)
+			continue;
+		k->apps[i].due_ns = later(k->apps[i].due_ns, until_ns);
+		for (uint32_t j = 0; j < WAITS_OF_APP; j++) {
+			struct sim_wait *r = &k->apps[i].requests[j];
+
+			if (r->arrived_true_ns >= k->apps[i].change_true_ns)
+				r->due_ns = later(r->due_ns, until_ns);
+		}
+	}
 }
 
 static void proposed(struct host *h, struct sim_waits *k, const struct entry *e)
@@ -107,8 +129,7 @@ void sim_waits_output(struct host *h, struct sim_waits *k, const struct engine_o
 		if (r->keep_alive.cache_ns > h->world->cache_terms_ns[h->index])
 			sim_fail(h->world, "cache: r%u gives a cache lease beyond its term",
 				 h->id.n);
-		k->leases_until_ns = later(k->leases_until_ns,
-					   sim_host_now(h) + r->keep_alive.cache_ns);
+		lease_given(h->world, k, sim_host_now(h) + r->keep_alive.cache_ns);
 	}
 	for (uint32_t i = 0; i < out->proposal_count; i++)
 		proposed(h, k, &out->proposals[i]);
