@@ -195,6 +195,7 @@ void cell_free(struct cell *c)
 	owned_free(&c->meta.cache.names);
 	owned_free(&c->meta.members);
 	owned_free(&c->meta.lineage);
+	free(c->meta.delay_marks);
 	history_free(c->history);
 	space_free(c);
 	free(c->index);

@@ -68,13 +68,15 @@
 #define CELL_MEMBERS_MAX_BYTES ((size_t)160 << 10) /* as WIRE_MEMBERS_MAX_BYTES */
 /* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi, 4 has cache
  * leases and the owners of locks, and 5 has the history and the search for circles. CONTRIBUTING.md
- * lists what 6 and 8 have. 7 has znodes and guests. */
-#define CELL_FORMAT 8
-#define CELL_FORMAT_OPEN_LOCK 8 /* NODE_CREATE may acquire, and CLOSE may delete */
-#define CELL_FORMAT_PARTS 8     /* change.part, and entry.ends_guests_atomically */
-#define CELL_FORMAT_CROWDS 8    /* history pages have `crowd` and `acl_hash` */
-#define CELL_FORMAT_SPACE 8     /* the capacity, and directory quotas */
-#define CELL_FORMAT_PRUNE 8     /* ENTRY_PRUNE, and node_delete.unused_since */
+ * lists what 6, 8 and 9 have. 7 has znodes and guests. */
+#define CELL_FORMAT 9
+#define CELL_FORMAT_DELAY_MARKS 9  /* cell_meta.delay_marks */
+#define CELL_FORMAT_HISTORY_KEPT 9 /* a lower derived capacity does not trim the history */
+#define CELL_FORMAT_OPEN_LOCK 8    /* NODE_CREATE may acquire, and CLOSE may delete */
+#define CELL_FORMAT_PARTS 8        /* change.part, and entry.ends_guests_atomically */
+#define CELL_FORMAT_CROWDS 8       /* history pages have `crowd` and `acl_hash` */
+#define CELL_FORMAT_SPACE 8        /* the capacity, and directory quotas */
+#define CELL_FORMAT_PRUNE 8        /* ENTRY_PRUNE, and node_delete.unused_since */
 #define CELL_FORMAT_CLAIMS 8
 #define CELL_FORMAT_DEATHS 8
 #define CELL_FORMAT_ZNODES 7
@@ -95,6 +97,7 @@
 #define CELL_FORMAT_LINEAGE 6
 #define CELL_FORMAT_OUTER_LIMIT 6 /* the search for a circle counts outer sessions */
 #define CELL_FORMAT_CLOCK 6       /* an epoch raises the revision by the clock */
+#define CELL_DELAY_MARKS_MAX 64   /* one for each second of the longest lock-delay */
 #define CELL_LINEAGE_MAX_BYTES ((size_t)8 << 10)
 #define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
 #define CELL_CACHED_NAMES_BYTES 128
@@ -226,6 +229,7 @@ struct claim_change {
 	int64_t life_ms;                         /* CLAIM and EXTEND */
 	struct revision token;                   /* EXTEND: the expected token; 0: any */
 	uint32_t expire_count;                   /* CLAIM_CLOCK */
+	struct revision delays_through;          /* CLAIM_CLOCK; 0: it marks no lock-delays */
 	bool reaps; /* UNCLAIM: an ephemeral file that is now unused is deleted */
 
 	/* The remaining fields belong to CLAIM. */
@@ -678,9 +682,16 @@ struct directory_quota {
 struct space_meta {
 	uint64_t derived_bytes, override_bytes; /* of the capacity; 0: none */
 	uint64_t excess_bytes;                  /* the reserve begins so far above the capacity */
+	uint64_t history_kept_bytes; /* the history may have this much despite the capacity */
 	uint32_t quota_count;
 	struct directory_quota *quotas; /* owned, in byte order of their paths */
 	uint64_t quotas_checksum;       /* derived; represents them in the digest */
+};
+
+/* See delay_marks.c. */
+struct delay_mark {
+	struct revision through;
+	int64_t clock_ms;
 };
 
 struct cell_meta {
@@ -704,6 +715,8 @@ struct cell_meta {
 	struct history_meta history;
 	struct space_meta space;
 	int64_t claim_clock_ms; /* the highest reading that an entry has carried */
+	uint32_t delay_mark_count;
+	struct delay_mark *delay_marks; /* owned, ascending */
 	/* Revision at which the epoch began; 0: not known. The cell has had each revision since
 	 * then. Before it, some may have been skipped. */
 	struct revision epoch_began;
@@ -826,6 +839,11 @@ struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
 bool cell_has_unfinished(const struct cell *c);
 
 const struct cell_meta *cell_meta(const struct cell *c);
+/* Returns the newest mark of lock-delays; zeros if there is none. */
+struct delay_mark cell_delays_marked(const struct cell_meta *m);
+/* Returns a reading of the claim clock at which the lock-delay of that revision had begun. Without
+ * a mark, that reading is in the far future. */
+int64_t cell_delay_began_ms(const struct cell_meta *m, struct revision began);
 /* Sets the members, which are copied; at most CELL_MEMBERS_MAX_BYTES. Every replica sets the same
  * ones after the same entry. */
 void cell_set_members(struct cell *c, struct bytes members);
@@ -1108,6 +1126,7 @@ bool history_limits_are_sound(const struct history_limits *limits);
 struct history_totals {
 	uint64_t holds;
 	uint64_t size_bytes;
+	uint64_t needed_bytes; /* the least size limit under which no record is removed */
 };
 struct history_totals cell_history_totals(const struct cell *c);
 /* Returns whether an entry with this time would remove pages. */

@@ -448,4 +448,11 @@ struct dirty_savepoint dirty_savepoint_now(const struct cell *c);
 void dirty_rollback(struct cell *c, struct dirty_savepoint point);
 void dirty_mark_deleted(struct cell *c, enum row_kind kind, uint64_t key, struct tracked *row);
 
+/* ---- delay_marks.c ------------------------------------------------------------------------- */
+
+bool delay_marks_are_sound(const struct cell_meta *m);
+/* Sets a copy of the marks, without freeing the former ones. */
+void delay_marks_set(struct cell_meta *m, const struct delay_mark *marks, uint32_t count);
+void delay_mark_add(struct cell_meta *m, struct revision through);
+
 #endif

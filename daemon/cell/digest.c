@@ -106,6 +106,23 @@ static void put_space(struct image *i, const struct space_meta *s)
 	put_u64(i, s->override_bytes);
 	put_u64(i, s->excess_bytes);
 	put_u64(i, s->quotas_checksum);
+	if (s->history_kept_bytes != 0)
+		put_u64(i, s->history_kept_bytes);
+}
+
+static uint64_t delay_marks_checksum(const struct cell_meta *m)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t k = 0; k < m->delay_mark_count; k++) {
+		struct image i;
+
+		image_begin(&i, ELEMENT_META);
+		put_u64(&i, m->delay_marks[k].through.n);
+		put_u64(&i, (uint64_t)m->delay_marks[k].clock_ms);
+		sum += image_hash(&i).low;
+	}
+	return sum;
 }
 
 struct digest digest_of_meta(const struct cell_meta *m)
@@ -137,6 +154,8 @@ struct digest digest_of_meta(const struct cell_meta *m)
 	put_space(&i, &m->space);
 	if (m->claim_clock_ms != 0)
 		put_u64(&i, (uint64_t)m->claim_clock_ms);
+	if (m->delay_mark_count > 0)
+		put_u64(&i, delay_marks_checksum(m));
 	return image_hash(&i);
 }
 

@@ -52,7 +52,11 @@ bool history_meta_is_sound(const struct cell_meta *m)
 
 struct history_totals cell_history_totals(const struct cell *c)
 {
-	return c->history->totals;
+	const uint64_t for_crowds = c->history->crowds_size_bytes * CROWDS_MAX_DIVISOR;
+	struct history_totals totals = c->history->totals;
+
+	totals.needed_bytes = for_crowds > totals.size_bytes ? for_crowds : totals.size_bytes;
+	return totals;
 }
 
 bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms)

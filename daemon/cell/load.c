@@ -32,10 +32,12 @@ static enum error load_meta(struct cell *c, const struct cell_meta *m)
 	if (m == NULL || c->meta.revision.n != 0 || m->revision.n == 0 ||
 	    m->revision.n > REVISION_MAX || m->epoch_began.n > m->revision.n ||
 	    m->first_revision.n > m->revision.n || !cache_terms_are_sound(&m->cache) ||
-	    !history_meta_is_sound(m) || !space_meta_is_sound(&m->space))
+	    !history_meta_is_sound(m) || !space_meta_is_sound(&m->space) ||
+	    !delay_marks_are_sound(m))
 		return ERROR_STORAGE_CORRUPT;
 	c->meta = *m;
 	space_meta_own(&c->meta.space);
+	delay_marks_set(&c->meta, m->delay_marks, m->delay_mark_count);
 	c->meta.cache.names = owned_copy(m->cache.names);
 	c->meta.name = owned_copy(m->name);
 	c->meta.members = owned_copy(m->members);

@@ -115,7 +115,7 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 	if (m->format >= CELL_FORMAT_CLOCK)
 		m->first_revision = m->revision;
 	/* The new cell may run on other machines. Quotas and an override are kept. */
-	m->space.derived_bytes = 0;
+	m->space.derived_bytes = m->space.history_kept_bytes = 0;
 	reserve_rebase(c, &(struct cell_space){0});
 	m->epoch_began.n = 0;
 	m->master.n = 0;

@@ -247,6 +247,7 @@ static const struct field claim_rows[] = {
 	BYTES(ClaimBody, host, entry, claim.host, CELL_TEXT_MAX_BYTES),
 	BYTES(ClaimBody, command, entry, claim.command, CELL_TEXT_MAX_BYTES),
 	BYTES(ClaimBody, owner, entry, claim.owner, CELL_TEXT_MAX_BYTES),
+	U64(ClaimBody, delays_through, entry, claim.delays_through),
 };
 static const struct fields claim_fields = FIELDS(claim_rows);
 

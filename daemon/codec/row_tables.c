@@ -20,6 +20,12 @@ static const struct field quota_rows[] = {
 };
 static const struct fields quota_fields = FIELDS(quota_rows);
 
+static const struct field delay_mark_rows[] = {
+	U64(DelayMarkRow, through, delay_mark, through),
+	I64(DelayMarkRow, clock_ms, delay_mark, clock_ms),
+};
+static const struct fields delay_mark_fields = FIELDS(delay_mark_rows);
+
 static const struct field meta_rows[] = {
 	FIXED64(MetaRow, cell_id_high, meta_wire, meta.cell_id_high),
 	FIXED64(MetaRow, cell_id_low, meta_wire, meta.cell_id_low),
@@ -50,6 +56,9 @@ static const struct field meta_rows[] = {
 	MESSAGES(MetaRow, quotas, meta_wire, meta.space.quotas, meta.space.quota_count,
 		 &quota_fields, CELL_QUOTAS_MAX),
 	I64(MetaRow, claim_clock_ms, meta_wire, meta.claim_clock_ms),
+	MESSAGES(MetaRow, delay_marks, meta_wire, meta.delay_marks, meta.delay_mark_count,
+		 &delay_mark_fields, CELL_DELAY_MARKS_MAX),
+	U64(MetaRow, history_kept_bytes, meta_wire, meta.space.history_kept_bytes),
 };
 
 static const struct field keeper_rows[] = {

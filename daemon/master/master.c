@@ -194,7 +194,7 @@ int64_t master_next_tick(const struct master *m, const struct moment *at)
 		return at->now_ns;
 	if (!m->serving)
 		return next_ns;
-	due_ns = time_earlier(next_due(m), claims_next(&m->claims, m->cell));
+	due_ns = time_earlier(next_due(m), claims_next(m));
 	/* The session clock has run since the last event, as fast as the host's. So this reads the
 	 * clock at the present time, not at the last event: otherwise a host that asks often would
 	 * put the tick off each time. */

@@ -73,10 +73,9 @@
  * one again. A session that is older than the mastership may have handles that it did not use
  * since, and stays.
  *
- * A lock-delay that runs when the master changes begins again with the next one, since time is not
- * in the log. That is safe: the delay is the least time that a failed holder's lock stays claimed,
- * never the most. It ends at most one whole delay (60 s) after the last failover: at once if a
- * client waits for the lock or asks for it, otherwise in the background (locks/delays.c).
+ * A lock-delay that runs when the master changes continues from the last logged reading of the
+ * claim clock; before CELL_FORMAT_DELAY_MARKS it begins again. Both are safe: the delay is the
+ * least time that a failed holder's lock stays claimed, never the most (locks/delays.c).
  *
  * The wait_ms of an acquire does not begin again: see locks/waits.c.
  *

@@ -34,6 +34,7 @@
  * the error DEADLINE_EXCEEDED. result.instance names a lock that has lost an uncollected holder.
  * With claim.instance, the entry instead ends the uncollected claims at the front of that lock, as
  * long as their number is at most `token` and they have at most `life_ms` left.
+ * With `delays_through`, it also marks the lock-delays up to that revision (cell/delay_marks.c).
  *
  * Invariants (checked by cell_invariants)
  *   K1  a claim holds or awaits exactly one lock, without a lock-delay, and is not a keeper

@@ -341,6 +341,8 @@ enum error apply_claim_entry(struct cell *c, const struct entry *e, struct resul
 		return ERROR_MALFORMED;
 	if (e->claim.clock_ms > c->meta.claim_clock_ms)
 		c->meta.claim_clock_ms = e->claim.clock_ms;
+	if (e->kind == ENTRY_CLAIM_CLOCK && c->meta.format >= CELL_FORMAT_DELAY_MARKS)
+		delay_mark_add(&c->meta, e->claim.delays_through);
 	if (e->kind == ENTRY_CLAIM)
 		return apply_claim(c, e, r);
 	if (e->kind == ENTRY_EXTEND)

@@ -13,19 +13,26 @@ static uint64_t capacity_of(const struct space_meta *m)
 	return m->override_bytes != 0 ? m->override_bytes : m->derived_bytes;
 }
 
-uint64_t space_for_history(const struct cell *c)
+static uint64_t history_within(const struct cell *c, uint64_t least_bytes)
 {
 	const uint64_t limit = cell_history_limits(c).size_bytes;
-	const uint64_t share = capacity_of(&c->meta.space) / HISTORY_DIVISOR;
+	uint64_t share = capacity_of(&c->meta.space) / HISTORY_DIVISOR;
 
+	if (share != 0 && share < least_bytes)
+		share = least_bytes;
 	return share != 0 && share < limit ? share : limit;
+}
+
+uint64_t space_for_history(const struct cell *c)
+{
+	return history_within(c, c->meta.space.history_kept_bytes);
 }
 
 /* A release adds to the history and cannot be refused, so its space is charged in advance. */
 static uint64_t history_charge(const struct cell *c)
 {
 	const uint64_t actual = cell_history_totals(c).size_bytes;
-	const uint64_t set_aside = space_for_history(c);
+	const uint64_t set_aside = history_within(c, 0);
 
 	if (capacity_of(&c->meta.space) == 0 || cell_history_limits(c).holds == 0)
 		return actual;
@@ -82,14 +89,23 @@ void reserve_follow(struct cell *c)
 		c->meta.space.excess_bytes = amount_above(now.usage_bytes, now.capacity_bytes);
 }
 
+/* The derived capacity can fall for a moment, for example while a replica restarts. The replicas
+ * already store the history, so it only stops growing then. An operator's override does trim it. */
 enum error apply_capacity(struct cell *c, const struct entry *e, struct result *r)
 {
+	struct space_meta *m = &c->meta.space;
+	const uint64_t allowed = space_for_history(c), needed = cell_history_totals(c).needed_bytes;
+
 	(void)r;
 	if (c->meta.format < CELL_FORMAT_SPACE || !capacity_is_sound(e->capacity.bytes))
 		return ERROR_MALFORMED;
 	if (e->capacity.is_override)
-		c->meta.space.override_bytes = e->capacity.bytes;
+		m->override_bytes = e->capacity.bytes;
 	else
-		c->meta.space.derived_bytes = e->capacity.bytes;
+		m->derived_bytes = e->capacity.bytes;
+	m->history_kept_bytes = 0;
+	if (c->meta.format >= CELL_FORMAT_HISTORY_KEPT && m->override_bytes == 0 &&
+	    needed > space_for_history(c))
+		m->history_kept_bytes = needed < allowed ? needed : allowed;
 	return ERROR_OK;
 }

@@ -73,7 +73,7 @@ void claim_waiters_clear(struct claim_waiters *all);
 /* ---- expiry.c: logs the clock, and ends overdue claims */
 void claims_begin(struct master *m);
 /* Returns when claims_tick() has work to do, on the session clock. */
-int64_t claims_next(const struct master_claims *claims, const struct cell *cell);
+int64_t claims_next(const struct master *m);
 void claims_tick(struct master *m, const struct moment *at);
 /* Take an ENTRY_CLAIM_CLOCK of this mastership that was applied, or refused by the log. */
 void claim_expiry_applied(struct master *m, const struct entry *e);

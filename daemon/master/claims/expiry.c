@@ -1,7 +1,7 @@
 /*
- * While claims exist, the master logs the claim clock every second, unless requests have done so.
- * The same entry ends overdue claims. The cell selects them when it applies the entry, so an
- * extension that reaches the log first always wins.
+ * While claims or lock-delays exist, the master logs the claim clock every second, unless requests
+ * have done so. The same entry ends overdue claims. The cell selects them when it applies the
+ * entry, so an extension that reaches the log first always wins.
  *
  * Only one such entry is undecided at a time. During a mass expiry the master pauses between
  * batches, so that other requests get most of the replicas' time.
@@ -34,18 +34,34 @@ int64_t master_claim_clock_ms(const struct master *m)
 			  : cell_meta(m->cell)->claim_clock_ms;
 }
 
-int64_t claims_next(const struct master_claims *claims, const struct cell *cell)
+static bool logs_delays(const struct master *m)
 {
-	const struct claim_expiry *x = &claims->expiry;
+	return m->delays.count > 0 && cell_meta(m->cell)->format >= CELL_FORMAT_DELAY_MARKS;
+}
+
+static bool has_unmarked_delays(const struct master *m)
+{
+	return logs_delays(m) &&
+	       m->delays.newest.n > cell_delays_marked(cell_meta(m->cell)).through.n;
+}
+
+int64_t claims_next(const struct master *m)
+{
+	const struct claim_expiry *x = &m->claims.expiry;
+	const struct cell_meta *meta = cell_meta(m->cell);
 	int64_t due_ms, rest_until_ns = x->rest_until_ns;
 
-	if (cell_claim_count(cell) == 0 || x->is_proposed)
+	if ((cell_claim_count(m->cell) == 0 && !logs_delays(m)) || x->is_proposed)
 		return TIME_NEVER;
-	due_ms = time_earlier(cell_claim_earliest(cell)->claim->deadline_ms,
-			      cell_meta(cell)->claim_clock_ms + LOG_EVERY_MS);
-	if (x->is_behind && cell_dirty_bytes(cell) >= UNSAVED_MAX_BYTES)
+	due_ms = meta->claim_clock_ms + LOG_EVERY_MS;
+	if (cell_claim_count(m->cell) > 0)
+		due_ms = time_earlier(due_ms, cell_claim_earliest(m->cell)->claim->deadline_ms);
+	if (has_unmarked_delays(m))
+		due_ms = time_earlier(due_ms, cell_delays_marked(meta).clock_ms + LOG_EVERY_MS);
+	if (x->is_behind && cell_dirty_bytes(m->cell) >= UNSAVED_MAX_BYTES)
 		rest_until_ns += UNSAVED_TIMEOUT_NS;
-	return time_later(claim_clock_reaches(&claims->clock, due_ms + ROUNDING_MS), rest_until_ns);
+	return time_later(claim_clock_reaches(&m->claims.clock, due_ms + ROUNDING_MS),
+			  rest_until_ns);
 }
 
 static void expiry_propose(struct master *m, const struct moment *at)
@@ -54,6 +70,8 @@ static void expiry_propose(struct master *m, const struct moment *at)
 
 	e.claim.clock_ms = master_claim_clock_ms(m) - ROUNDING_MS;
 	e.claim.expire_count = cell_claims_overdue(m->cell, e.claim.clock_ms, EXPIRED_AT_ONCE);
+	if (has_unmarked_delays(m))
+		e.claim.delays_through = m->delays.newest;
 	m->claims.expiry.is_proposed = true;
 	m->claims.expiry.proposed_ns = m->session_now_ns;
 	propose(m, at, &e);
@@ -61,7 +79,7 @@ static void expiry_propose(struct master *m, const struct moment *at)
 
 void claims_tick(struct master *m, const struct moment *at)
 {
-	if (claims_next(&m->claims, m->cell) <= m->session_now_ns)
+	if (claims_next(m) <= m->session_now_ns)
 		expiry_propose(m, at);
 }
 

@@ -1,8 +1,9 @@
 /*
  * Lock-delays: how long the locks of a failed session are still barred (Chubby section 2.4).
  *
- * Time is not in the log, so the master ends each delay with an entry. A delay begins again with
- * each new master: it may last longer, never less.
+ * The master ends each delay with an entry. While delays run, it also logs the claim clock and
+ * marks when they began (claims/expiry.c), so that a new master continues them. The time since the
+ * last logged reading is lost, so a delay may last longer, but never less.
  *
  * The holders of a million locks may die together. So there is no timer for each delay, but one
  * heap of small records. A delay that is over ends at once if a client waits for the lock or asks
@@ -74,6 +75,16 @@ static void beginning_note(struct master *m, struct revision began)
 		(struct lock_beginning){began, m->session_now_ns};
 }
 
+/* Returns when a delay of a former mastership had begun. Both readings were rounded. */
+static int64_t inherited_began_at(const struct master *m, struct revision began)
+{
+	const int64_t elapsed_ms = m->claims.clock.began_ms -
+				   cell_delay_began_ms(cell_meta(m->cell), began) - 2;
+
+	return m->takeover.began_ns -
+	       time_earlier(time_later(elapsed_ms, 0) * NS_PER_MS, CELL_LOCK_DELAY_MAX_NS);
+}
+
 /* Returns a time at which the delay had begun for certain. */
 static int64_t began_at(const struct master *m, struct revision began)
 {
@@ -84,7 +95,7 @@ static int64_t began_at(const struct master *m, struct revision began)
 	uint64_t high = d->beginning_count, first = low;
 
 	if (began.n <= m->takeover.revision.n)
-		return m->takeover.began_ns;
+		return inherited_began_at(m, began);
 	while (low < high) {
 		uint64_t middle = low + (high - low) / 2;
 
@@ -104,9 +115,11 @@ void lock_delay_watch(struct master *m, uint64_t instance, int64_t delay_ns, str
 	int64_t began_ns = m->session_now_ns;
 
 	if (began.n <= m->takeover.revision.n)
-		began_ns = m->takeover.began_ns;
+		began_ns = inherited_began_at(m, began);
 	else
 		beginning_note(m, began);
+	if (m->delays.newest.n < began.n)
+		m->delays.newest = began;
 	heap_push(&m->delays, (struct lock_delay){began_ns + delay_ns, delay_ns, instance, began});
 }
 

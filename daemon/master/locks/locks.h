@@ -43,6 +43,7 @@ struct lock_delays {
 		int64_t at_ns;
 	} * beginnings; /* owned ring; NULL: there was none */
 	uint64_t beginning_count;
+	struct revision newest; /* at which a delay began */
 };
 
 /* ---- waits.c: the longest wait of an acquire */

@@ -142,17 +142,31 @@ static void request_applied(struct world *w, const struct entry *e, const struct
 	}
 }
 
-static void tick_applied(struct world *w, const struct entry *e)
+static bool has_lock_delays(const struct cell *c)
+{
+	const struct node *n = cell_locked_after(c, 0);
+
+	while (n != NULL && n->lock->delay_ns == 0)
+		n = cell_locked_after(c, n->instance);
+	return n != NULL;
+}
+
+static void tick_applied(struct world *w, const struct cell *c, const struct entry *e)
 {
 	struct sim_claims *k = w->claims;
+	int64_t *last_ms = e->claim.delays_through.n != 0 ? &k->mark_ms : &k->tick_ms;
 
 	if (e->claim.expire_count > 0)
 		return;
-	if (k->tick_ms != 0 && e->claim.clock_ms - k->tick_ms < TICK_INTERVAL_MS)
+	if (*last_ms != 0 && e->claim.clock_ms - *last_ms < TICK_INTERVAL_MS)
 		sim_fail(w, "C4: the claim clock is logged twice within %" PRId64 " ms",
-			 e->claim.clock_ms - k->tick_ms);
-	k->tick_ms = e->claim.clock_ms;
-	/* One entry may be on its way when the last claim ends. */
+			 e->claim.clock_ms - *last_ms);
+	*last_ms = e->claim.clock_ms;
+	if (has_lock_delays(c)) {
+		k->empty_ticks = 0;
+		return;
+	}
+	/* One entry may be on its way when the last claim or lock-delay ends. */
 	if (k->live == NULL && ++k->empty_ticks > 1)
 		sim_fail(w, "C4: the claim clock is logged although there are no claims");
 }
@@ -255,7 +269,7 @@ void sim_claims_applied(struct world *w, const struct cell *c, const struct entr
 		if (e->origin_epoch.n != cell_meta(c)->epoch.n)
 			sim_fail(w, "C1: a former master's reading of the claim clock is applied");
 		else if (e->kind == ENTRY_CLAIM_CLOCK)
-			tick_applied(w, e);
+			tick_applied(w, c, e);
 		else
 			request_applied(w, e, &o->result);
 	}

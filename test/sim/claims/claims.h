@@ -86,6 +86,7 @@ struct sim_claims {
 	/* The time for which the claim clock must have run, as of `probed_ns`. */
 	int64_t healthy_ns, probed_ns;
 	int64_t tick_ms;       /* the reading in the latest entry that only advanced the clock */
+	int64_t mark_ms;       /* likewise for the entries that mark lock-delays */
 	uint32_t empty_ticks;  /* such entries since the last claim ended */
 	uint32_t skips_missed; /* occasions to skip an abandoned claim since the latest skip */
 	struct sim_claim_tally tally;
