@@ -72,12 +72,13 @@ struct codec_gossip {
 	struct incarnation incarnation; /* incarnation of its disk, if it found such a slot */
 	int64_t sent_ns, echo_ns;       /* see engine/distance.h; 0: not told */
 	int64_t write_ns;               /* its paxos_write_ns(); 0: not told */
+	int64_t quorum_write_ns;        /* its paxos_quorum_write_ns(); 0: not known */
 	int64_t quorum_round_trip_ns;   /* to its nearest quorum; 0: not known */
 	struct codec_position position;
 	int64_t wall_unix_ms; /* its wall clock; 0: not told */
 	/* See engine/clock_trust.h; 0: its wall clock is trusted. */
 	int64_t wall_jump_ms, wall_distrust_ms;
-	bool stop_asked, stop_claimed, needs_receiver; /* see engine/stop_wait.c */
+	bool stop_asked, stop_claimed, needs_receiver, settling; /* see engine/stop_wait.c */
 };
 
 /* The chosen log for a peer that is behind. The owner of the struct holds a reference to each

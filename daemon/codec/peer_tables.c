@@ -62,6 +62,7 @@ static const struct field message_rows[] = {
 	BOOL(PaxosMessage, declines, message_wire, message.declines),
 	U64(PaxosMessage, bound, message_wire, message.bound),
 	I64(PaxosMessage, write_ns, message_wire, message.write_ns),
+	I64(PaxosMessage, wanted_ns, message_wire, message.wanted_ns),
 };
 const struct fields codec_message = FIELDS(message_rows);
 
@@ -137,6 +138,8 @@ static const struct field gossip_rows[] = {
 	BOOL(Gossip, stop_asked, codec_gossip, stop_asked),
 	BOOL(Gossip, stop_claimed, codec_gossip, stop_claimed),
 	BOOL(Gossip, needs_receiver, codec_gossip, needs_receiver),
+	BOOL(Gossip, settling, codec_gossip, settling),
+	I64(Gossip, quorum_write_ns, codec_gossip, quorum_write_ns),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 

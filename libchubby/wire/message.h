@@ -683,7 +683,7 @@ struct wire_replica_status {
 	uint64_t round_trip_us;    /* 0: not known */
 	int64_t disk_write_ns;
 	int64_t behind_ns; /* 0: it is not behind, or only briefly */
-	bool disk_hung, partitioned, stopping;
+	bool disk_hung, partitioned, stopping, settling;
 	struct wire_resources resources;
 };
 
@@ -895,7 +895,7 @@ struct reply {
 			int64_t now_unix_ms; /* this and the following: 0 if not known */
 			uint32_t write_us;
 			uint32_t turn_us;
-			int64_t lease_ns, lease_needed_ns;
+			int64_t lease_ns, lease_needed_ns, current_lease_ns;
 			uint64_t disk_free_bytes, disk_bytes;
 			uint32_t open_files, open_files_max;
 			int64_t certificate_until_unix_s;

@@ -204,6 +204,7 @@ static const struct field replica_status_rows[] = {
 	    resources.memory_capacity_bytes),
 	U64(ReplicaStatus, disk_capacity_bytes, wire_replica_status, resources.disk_capacity_bytes),
 	BOOL(ReplicaStatus, stopping, wire_replica_status, stopping),
+	BOOL(ReplicaStatus, settling, wire_replica_status, settling),
 };
 const struct fields wire_replica_status = FIELDS(replica_status_rows);
 

@@ -245,6 +245,7 @@ static const struct field status_rows[] = {
 	MESSAGES(StatusReply, znode_roots, reply, status.roots, status.root_count, &wire_znode_root,
 		 WIRE_ZNODE_ROOTS_MAX),
 	U64(StatusReply, claim_count, reply, status.claim_count),
+	MS_DOWN(StatusReply, current_lease_ms, reply, status.current_lease_ns),
 };
 
 static const struct field list_locks_rows[] = {
