@@ -73,6 +73,7 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'shard_handover': ['keeps', 'earlier', 'yields', 'announces', 'stays', 'returns'],
     'resync': ['holds', 'earliest', 'absence', 'parent'],
     'stop': ['fresh', 'claims', 'yields', 'ordered'],
+    'lease': ['stored', 'expired', 'inherits', 'forgets', 'echoes', 'renews', 'vetted'],
     'clocks': ['distrusts', 'waits', 'copies', 'inherits']}
   model = executable(name, name + '.c', 'search.c')
   test('model-' + name, model, args: ['millions=1'], suite: small_model, timeout: 120)
