@@ -499,7 +499,7 @@ static void look_at_distance(const struct diagnosis *p, struct findings *f)
 				    a->reply.status.lease_needed_ns / NS_PER_MS);
 		find(f, VERDICT_WRONG, "distance", advice,
 		     "round trips between the replicas take up to %.*f ms: with lease-ms = %" PRId64
-		     ", replica %" PRIu32 " could not stay master",
+		     ", replica %" PRIu32 " depends on an extended lease to stay master",
 		     digits, longest_ms, a->reply.status.lease_ns / NS_PER_MS,
 		     a->reply.status.replica.n);
 		free(advice);

@@ -50,6 +50,12 @@ struct view {
 
 /* ---- putting it together -------------------------------------------------------------------- */
 
+/* Older replicas report only the configured lease, which they never extend. */
+static int64_t current_lease_ms(const struct reply *r)
+{
+	return time_later(r->status.current_lease_ns, r->status.lease_ns) / NS_PER_MS;
+}
+
 static struct row *row_of(struct view *v, struct replica_id id)
 {
 	for (uint32_t i = 0; i < v->row_count; i++) {
@@ -354,11 +360,13 @@ static int show_json(const struct cli *c, const struct view *v)
 	for (uint32_t i = 0; v->row_count == 0 && i < v->asked_count; i++)
 		json_array_append_new(replicas, json_of_silent(&v->asked[i]));
 	if (r != NULL)
-		master = json_pack("{s:i, s:o, s:I}", "id", (int)r->status.replica.n, "address",
+		master = json_pack("{s:i, s:o, s:I, s:I}", "id", (int)r->status.replica.n,
+				   "address",
 				   json_of_bytes(v->master_row != NULL
 							 ? v->master_row->status->address
 							 : r->status.master_address),
-				   "epoch", (json_int_t)r->epoch.n);
+				   "epoch", (json_int_t)r->epoch.n, "lease_ms",
+				   (json_int_t)current_lease_ms(r));
 	j = json_pack("{s:o, s:o, s:i, s:i, s:i, s:o, s:o, s:I, s:I}", "cell",
 		      json_of_bytes(bytes_of_text(cell_name(c, v, name, sizeof(name)))), "master",
 		      master, "tolerates", (int)v->tolerates, "answering", (int)v->answering,
@@ -477,6 +485,9 @@ static void print_warnings(const struct view *v)
 static void print_counts(const struct reply *r)
 {
 	printf("master %" PRIu32 ", epoch %" PRIu64, r->status.replica.n, r->epoch.n);
+	if (r->status.current_lease_ns > r->status.lease_ns)
+		printf(", lease extended to %" PRId64 " ms because replicas answer late",
+		       current_lease_ms(r));
 	if (r->status.usage_bytes > 0) {
 		char *usage = status_usage_text(r);
 

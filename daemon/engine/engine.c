@@ -9,8 +9,8 @@
 
 /* Age of its oldest unfinished write at which a master steps down, if other disks are faster. */
 #define STALL_NS (1 * NS_PER_S)
-/* Time for which a replica whose disk failed leaves mastership to others. */
-#define STAND_BACK_NS (30 * NS_PER_S)
+/* A failover takes one lease, and must end well within the 9 s that holders survive. */
+#define LEASE_CAP_NS (3 * NS_PER_S)
 /* Longest delay at which a replica still accepts new clients. */
 #define BEHIND_NS (20 * NS_PER_MS)
 /* Heartbeats that a master may miss before it may be dead. */
@@ -134,10 +134,11 @@ static struct paxos_config paxos_configuration(const struct engine *e)
 	struct paxos_config ret = {
 		.self = c->self,
 		.lease_ns = c->lease_ns,
+		.lease_cap_ns = LEASE_CAP_NS,
 		.heartbeat_ns = c->heartbeat_ns,
 		.drift_ppm = c->drift_ppm,
 		.stall_ns = STALL_NS,
-		.stand_back_ns = c->stand_back ? STAND_BACK_NS : 0,
+		.stand_back_ns = c->stand_back ? PAXOS_ROTATION_NS : 0,
 	};
 
 	ret.history = e->member_list.history;

@@ -145,7 +145,7 @@ static void facts_gather(const struct engine *e, int64_t now_ns, struct diagnosi
 	*f = (struct diagnosis_facts){
 		.now_ns = now_ns,
 		.epoch = cell_meta(e->cell)->epoch,
-		.lease_ns = e->config.lease_ns,
+		.lease_ns = paxos_lease_ns(e->paxos),
 		.round_trip_ns = e->round_trip_ns,
 		.leader = paxos_leader(e->paxos, now_ns),
 		.has_master = hears_master(e, now_ns),

@@ -66,7 +66,7 @@ static const struct engine_peer *majority_ends_at(const struct engine *e, int64_
 	return found;
 }
 
-/* Reports a replica that could not keep a master's lease, since its majority is too far away. */
+/* Reports a replica whose majority is too far away for the configured lease. */
 static void distance_check(struct engine *e, int64_t now_ns)
 {
 	const struct engine_peer *p = majority_ends_at(e, now_ns);

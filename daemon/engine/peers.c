@@ -159,6 +159,13 @@ uint32_t engine_peers(const struct engine *e, struct engine_member ret_peers[MEM
 	return count;
 }
 
+/* Returns how much longer than usual a client's answer may take. A master that is starved of CPU
+ * time must not take its own delay for the silence of its clients. */
+static int64_t answer_delay_ns(const struct engine *e)
+{
+	return e->round_trip_ns + paxos_lease_ns(e->paxos) - e->config.lease_ns;
+}
+
 /* Handles a replica's news about clients that ask it for the master. If this master hears no client
  * any more, it yields to that replica. */
 static void clients_news_heard(struct engine *e, struct engine_time at, struct replica_id replica,
@@ -174,9 +181,9 @@ static void clients_news_heard(struct engine *e, struct engine_time at, struct r
 	if (e->epoch.n == 0)
 		return;
 	if (g->master_sought)
-		yields = master_is_unreachable(e->master, &moment, e->round_trip_ns);
+		yields = master_is_unreachable(e->master, &moment, answer_delay_ns(e));
 	else if (news.referred && may_lead)
-		yields = master_misses_referred(e->master, &moment, e->round_trip_ns);
+		yields = master_misses_referred(e->master, &moment, answer_delay_ns(e));
 	if (!yields)
 		return;
 	engine_note(e, ENGINE_WARNING,
@@ -199,7 +206,7 @@ static void round_trip_update(struct engine *e)
 		if (longest_ns < round_trip_ns)
 			longest_ns = round_trip_ns;
 	}
-	e->round_trip_ns = time_earlier(longest_ns, e->config.lease_ns);
+	e->round_trip_ns = time_earlier(longest_ns, paxos_lease_ns(e->paxos));
 	paxos_set_round_trip(e->paxos, e->round_trip_ns);
 }
 
@@ -230,7 +237,7 @@ static void gossip_heard(struct engine *e, struct engine_time at, struct engine_
 	p->gossip = *g;
 	p->told = true;
 	presence_update(e, p, at.now_ns);
-	paxos_set_peer_write(e->paxos, p->replica, g->write_ns);
+	paxos_set_peer_write(e->paxos, p->replica, g->write_ns, g->quorum_write_ns);
 	distance_heard(&p->distance, e->started_ns, at.now_ns, g);
 	round_trip_update(e);
 	wall_clock_heard(e, at.now_ns, p);
@@ -332,6 +339,7 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		.version = bytes_of_text(e->config.version),
 		.format = ENGINE_FORMAT,
 		.write_ns = paxos_write_ns(e->paxos, at.now_ns),
+		.quorum_write_ns = paxos_quorum_write_ns(e->paxos),
 		.quorum_round_trip_ns = e->quorum_round_trip_ns,
 		.health = health_own(e, at.now_ns),
 		.resources = e->resources,

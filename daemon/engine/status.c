@@ -172,6 +172,7 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 		out->status.gateway_count = master_gateway_count(e->master);
 	if (engine_notice(e) == e->too_far)
 		out->status.lease_needed_ns = e->lease_needed_ns;
+	out->status.current_lease_ns = paxos_lease_ns(e->paxos);
 	out->status.uptime_ns = at.now_ns - e->started_ns;
 	engine_diagnose(e, at.now_ns, d);
 	out->status.stall = (struct wire_stall){d->cause, d->suspect, d->lasted_ns,

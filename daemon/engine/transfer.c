@@ -186,7 +186,8 @@ static void checking_begin(struct engine *e, int64_t now_ns)
 	t->phase = TRANSFER_CHECKING;
 	t->since_ns = now_ns;
 	t->chosen = paxos_chosen(e->paxos);
-	t->give_up_ns = now_ns + e->config.heartbeat_ns + e->config.lease_ns + 2 * e->round_trip_ns;
+	t->give_up_ns = now_ns + e->config.heartbeat_ns + paxos_lease_ns(e->paxos) +
+			2 * e->round_trip_ns;
 }
 
 static void yield(struct engine *e, struct engine_time at, struct replica_id successor)

@@ -205,8 +205,8 @@ static bool acceptor_follow(struct paxos *p, uint32_t from, const struct paxos_m
 		election_step_back(p, p->now_ns);
 	CHECK(p->role == PAXOS_FOLLOWER);
 
-	lease_grant(p, m->ballot, m->lease_ns);
-	p->candidate.failures = 0;
+	p->granted_ns = lease_grant(p, m->ballot, m->lease_ns, m->wanted_ns);
+	timescale_adopt(p, m->wanted_ns);
 	p->candidate.handover_until_ns = 0;
 	election_schedule(p, p->grant_until_ns);
 	return true;
@@ -220,6 +220,7 @@ static void acceptor_answer(struct paxos *p, uint64_t number, uint32_t from,
 
 	reply->ballot = m->ballot;
 	reply->sequence = m->sequence;
+	reply->lease_ns = p->granted_ns > m->lease_ns ? p->granted_ns : 0;
 	reply->slot = kind == PAXOS_ACCEPTED ? m->slot : p->persisted_chosen;
 	reply->declines = kind == PAXOS_HEARTBEAT_ACK && (p->declines || !election_is_willing(p));
 	reply->write_ns = kind == PAXOS_HEARTBEAT_ACK ? paxos_write_ns(p, p->now_ns) : 0;
@@ -290,10 +291,10 @@ void acceptor_on_release(struct paxos *p, uint32_t from, const struct paxos_mess
 	output_note_minor(p, "replica %u leaves mastership", (unsigned)member_id(p, from).n);
 	if (!replica_equal(m->successor, p->config.self)) {
 		if (p->role == PAXOS_FOLLOWER)
-			election_schedule(p, paxos_after(p, p->config.lease_ns / 2, 2));
+			election_schedule(p, paxos_after(p, paxos_lease_ns(p) / 2, 2));
 		return;
 	}
-	p->candidate.handover_until_ns = paxos_after(p, p->config.lease_ns / 2, 1);
+	p->candidate.handover_until_ns = paxos_after(p, paxos_lease_ns(p) / 2, 1);
 	p->candidate.due_ns = p->now_ns;
 	p->election_due_ns = p->now_ns;
 	election_tick(p);

@@ -100,7 +100,7 @@ int64_t paxos_jitter(struct paxos *p, int64_t bound_ns)
 void paxos_set_round_trip(struct paxos *p, int64_t round_trip_ns)
 {
 	CHECK(round_trip_ns >= 0);
-	p->round_trip_ns = time_earlier(round_trip_ns, p->config.lease_ns);
+	p->round_trip_ns = time_earlier(round_trip_ns, paxos_lease_ns(p));
 }
 
 void paxos_set_wall_clock(struct paxos *p, int64_t wall_unix_ms)
@@ -144,11 +144,12 @@ static void paxos_init_timers(struct paxos *p)
 	p->master.queue_due_ns = TIME_NEVER;
 	p->stall.since_ns = TIME_NEVER;
 	fetch_init(&p->fetch);
+	p->started_ns = p->now_ns;
 	p->restart_until_ns = p->now_ns + p->durable.longest_lease_ns;
-	/* A disk that went back may have forgotten even the first lease that it granted. */
-	if (p->memory == PAXOS_MEMORY_UNSURE &&
-	    p->restart_until_ns < p->now_ns + p->config.lease_ns)
-		p->restart_until_ns = p->now_ns + p->config.lease_ns;
+	p->restart_wait.durable_ns = p->durable.longest_lease_ns;
+	/* A disk that went back may have forgotten any lease that it granted. */
+	if (p->memory == PAXOS_MEMORY_UNSURE)
+		lease_may_be_forgotten(p, p->now_ns, timescale_longest_lease_ns(&p->config));
 	election_stand_back(p, p->config.stand_back_ns);
 	p->election_due_ns = TIME_NEVER;
 	p->greet_due_ns = TIME_NEVER;
@@ -261,6 +262,7 @@ void paxos_persisted(struct paxos *p, int64_t now_ns, uint64_t number)
 		election_stand_back(p, STAND_BACK_NS);
 	disk_measure(p);
 	p->persisted = number;
+	lease_persisted(p);
 	struct slot chosen = p->issued[number % WRITES_MAX].chosen;
 	if (p->persisted_chosen.n < chosen.n)
 		p->persisted_chosen = chosen;
@@ -387,7 +389,7 @@ struct replica_id paxos_leader(const struct paxos *p, int64_t now_ns)
 {
 	if (p->role == PAXOS_MASTER)
 		return p->config.self;
-	if (p->contact_ns == 0 || now_ns - p->contact_ns > 2 * p->config.lease_ns ||
+	if (p->contact_ns == 0 || now_ns - p->contact_ns > 2 * paxos_lease_ns(p) ||
 	    replica_equal(p->following.replica, p->config.self))
 		return (struct replica_id){0};
 	return p->following.replica;

@@ -47,12 +47,15 @@ void disk_reported(struct peer *peer, int64_t write_ns)
 	peer->write_ns = time_earlier(time_later(write_ns, 0), WRITE_MAX_NS);
 }
 
-void paxos_set_peer_write(struct paxos *p, struct replica_id peer, int64_t write_ns)
+void paxos_set_peer_write(struct paxos *p, struct replica_id peer, int64_t write_ns,
+			  int64_t quorum_write_ns)
 {
 	const uint32_t member = place_find(p, peer);
 
-	if (member != MEMBER_NONE)
-		disk_reported(&p->peers[member], write_ns);
+	if (member == MEMBER_NONE)
+		return;
+	disk_reported(&p->peers[member], write_ns);
+	p->peers[member].quorum_write_ns = quorum_write_ns;
 }
 
 static int64_t disk_write_ns(const struct paxos *p, uint32_t member)
@@ -77,10 +80,22 @@ int64_t paxos_quorum_write_ns(const struct paxos *p)
 	return write_ns != TIME_NEVER ? write_ns : 0;
 }
 
+/* Returns the write time of the fastest quorum that this replica, or another voter, could lead. */
+static int64_t disks_best_quorum_ns(const struct paxos *p)
+{
+	int64_t best_ns = paxos_quorum_write_ns(p);
+
+	for (uint32_t i = 0; i < p->places.count; i++) {
+		if ((membership_active(p) & member_bit(i)) != 0 && p->peers[i].quorum_write_ns > 0)
+			best_ns = time_earlier(best_ns, p->peers[i].quorum_write_ns);
+	}
+	return best_ns;
+}
+
 int64_t disks_slowest_ns(const struct paxos *p, uint32_t answered)
 {
 	const uint32_t awaited = (membership_active(p) | member_bit(p->self)) & ~answered;
-	int64_t slowest_ns = paxos_quorum_write_ns(p);
+	int64_t slowest_ns = disks_best_quorum_ns(p);
 
 	for (uint32_t i = 0; i < p->places.count; i++) {
 		if ((awaited & member_bit(i)) != 0 && disk_write_ns(p, i) < HUNG_NS)

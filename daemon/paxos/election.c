@@ -11,7 +11,7 @@
  * for the time of a lease from the sending of its probe, unless a later answer takes it back.
  *
  * A candidate keeps the others from standing, so it gives up at a deadline. The deadline includes
- * the time that the disks need (disks.c), and doubles after each failed attempt.
+ * the time that the disks need (disks.c), and grows with the timescale (timescale.c).
  */
 #include "paxos_internal.h"
 
@@ -19,7 +19,6 @@
 /* The candidate writes its promise, and then the acceptors write theirs. Each write may wait behind
  * another one. */
 #define PHASE_WRITES 4
-#define DOUBLINGS_MAX 3u
 /* A healthy disk has written the ballot by then. */
 #define ANNOUNCE_AFTER_NS (10 * NS_PER_MS)
 /* A replica that has stood back for this many seconds waits one second less for the others. */
@@ -55,13 +54,13 @@ void election_stand_back(struct paxos *p, int64_t duration_ns)
 static bool election_stands_back(const struct paxos *p)
 {
 	const int64_t since_ns = time_later(p->stand_back_since_ns, p->others_led_ns);
-	const int64_t waits_ns = STAND_BACK_LEASES * p->config.lease_ns -
+	const int64_t waits_ns = STAND_BACK_LEASES * paxos_lease_ns(p) -
 				 (since_ns - p->stand_back_since_ns) / STAND_BACK_FADES;
 
 	if (p->stands_back_once && p->stand_back_since_ns < p->others_led_ns)
 		return false;
 	return p->stand_back_until_ns > p->now_ns && membership_voters(&p->history.now) > 1 &&
-	       p->now_ns - since_ns < time_later(waits_ns, 2 * p->config.lease_ns);
+	       p->now_ns - since_ns < time_later(waits_ns, 2 * paxos_lease_ns(p));
 }
 
 /* Returns whether this replica gives the others a head start, because it lacks slots that the last
@@ -71,7 +70,7 @@ static bool election_lags(const struct paxos *p)
 	return p->durable.chosen.n < p->told.chosen.n &&
 	       p->now_ns >= p->candidate.handover_until_ns &&
 	       p->now_ns - p->others_led_ns <
-		       p->config.lease_ns + 2 * (p->config.heartbeat_ns + p->round_trip_ns);
+		       paxos_lease_ns(p) + 2 * (p->config.heartbeat_ns + p->round_trip_ns);
 }
 
 bool election_is_willing(const struct paxos *p)
@@ -92,17 +91,12 @@ void election_step_back(struct paxos *p, int64_t due_ns)
 	election_schedule(p, due_ns);
 }
 
-static uint32_t election_doublings(const struct candidate *c)
-{
-	return c->failures < DOUBLINGS_MAX ? c->failures : DOUBLINGS_MAX;
-}
-
 /* Starts the timeout of a phase in which so many bytes are expected from each peer. */
 static void election_start_timeout(struct paxos *p, size_t size_bytes)
 {
 	const int64_t timeout_ns = PHASE_HEARTBEATS * p->config.heartbeat_ns;
 
-	p->candidate.deadline_ns = p->now_ns + (timeout_ns << election_doublings(&p->candidate));
+	p->candidate.deadline_ns = p->now_ns + (timeout_ns << p->timescale.doublings);
 	p->candidate.expected_bytes = size_bytes;
 }
 
@@ -123,9 +117,9 @@ static int64_t election_deadline_ns(const struct paxos *p)
 static void election_give_up(struct paxos *p, int64_t least_ns, const char *why)
 {
 	CHECK(p->role == PAXOS_CANDIDATE);
-	int64_t pause_ns = p->config.heartbeat_ns << election_doublings(&p->candidate);
+	int64_t pause_ns = p->config.heartbeat_ns << p->timescale.doublings;
 
-	p->candidate.failures++;
+	timescale_double(p);
 	election_step_back(p, p->now_ns + least_ns + paxos_jitter(p, pause_ns));
 	output_note(p, "candidacy in round %llu given up: %s",
 		    (unsigned long long)p->candidate.ballot.round, why);
@@ -139,7 +133,7 @@ static bool majority_would_promise(const struct paxos *p)
 		const struct peer *peer = &p->peers[i];
 
 		if (peer->would_promise && peer->probed_ns >= p->candidate.began_ns &&
-		    p->now_ns - peer->probed_ns <= p->config.lease_ns)
+		    p->now_ns - peer->probed_ns <= paxos_lease_ns(p))
 			yes |= member_bit(i);
 	}
 	return membership_quorum(p, yes);
@@ -312,6 +306,7 @@ void election_on_probe_reply(struct paxos *p, uint32_t from, const struct paxos_
 	peer->probed_ns = sent_ns;
 	peer->would_promise = m->granted;
 	if (m->granted) {
+		timescale_answered(p, p->now_ns - sent_ns);
 		if (majority_would_promise(p))
 			election_prepare(p);
 		return;
@@ -425,7 +420,6 @@ static void election_win(struct paxos *p)
 		bool kept = reports_add(&p->reports, e->slot, e->ballot, e->value);
 		CHECK(kept);
 	}
-	c->failures = 0;
 	c->handover_until_ns = 0;
 	seen_promised(p, p->self, c->ballot);
 	lead_start(p, c->ballot, c->reported_chosen);

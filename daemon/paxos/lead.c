@@ -27,6 +27,7 @@ void lead_start(struct paxos *p, struct ballot ballot, struct slot reported_chos
 		.reported_chosen = reported_chosen,
 		.elected_ns = p->now_ns,
 		.sent_ns = LEASE_NONE,
+		.confirmed_ns = LEASE_NONE,
 		.lease_until_ns = LEASE_NONE,
 	};
 	p->master.queue_end = &p->master.queue_head;
@@ -34,10 +35,11 @@ void lead_start(struct paxos *p, struct ballot ballot, struct slot reported_chos
 	fanout_start(p);
 	lead_start_flows(p);
 	for (uint32_t i = 0; i < p->places.count; i++) {
-		p->peers[i].acked_sent_ns = LEASE_NONE;
+		p->peers[i].acked_sent_ns = p->peers[i].leased_until_ns = LEASE_NONE;
 		p->peers[i].refused_since_ns = TIME_NEVER;
 	}
 	p->following = ballot;
+	timescale_begin_period(&p->timescale, p->now_ns);
 	p->stall.since_ns = TIME_NEVER;
 	output_note(p, "elected in round %llu; slots from %llu on are proposed",
 		    (unsigned long long)ballot.round, (unsigned long long)p->master.next.n);
@@ -47,7 +49,7 @@ void lead_start(struct paxos *p, struct ballot ballot, struct slot reported_chos
 void lead_mark_sent(struct paxos *p)
 {
 	CHECK(p->role == PAXOS_MASTER && !p->master.leaving);
-	lease_grant(p, p->master.ballot, p->config.lease_ns);
+	lease_renew_own(p);
 	p->master.sent_ns = p->now_ns;
 }
 
@@ -57,8 +59,7 @@ void lead_heartbeat_one(struct paxos *p, uint32_t member)
 
 	struct paxos_message *m = send_now(p, member, PAXOS_HEARTBEAT);
 	m->ballot = p->master.ballot;
-	m->lease_ns = p->config.lease_ns;
-	m->sequence = (uint64_t)p->master.sent_ns;
+	lease_ask(p, m);
 	m->bound = flow_expected(&p->peers[member].flow);
 	m->write_ns = paxos_write_ns(p, p->now_ns);
 	m->checksum = p->newest.value != NULL ? value_checksum(p->newest.value) : 0;
@@ -97,7 +98,7 @@ void lead_retransmit(struct paxos *p, uint32_t member, bool all)
 	CHECK(p->role == PAXOS_MASTER && member != p->self);
 	CHECK(p->peers[member].unsent.n == 0);
 	flow_expire(flow, &path, p->now_ns);
-	if (!all && p->peers[member].heard_ns < p->now_ns - 4 * p->config.heartbeat_ns)
+	if (!all && !timescale_is_recent(p, p->peers[member].heard_ns))
 		return;
 	for (uint64_t n = p->durable.chosen.n + 1; n < p->master.next.n; n++) {
 		const struct tail_entry *e = tail_peek(p, (struct slot){n});
@@ -169,7 +170,7 @@ static uint32_t lead_successor(const struct paxos *p)
 		struct slot through = peer->chosen;
 
 		if (i == p->self || !membership_votes(p, i) || peer->acked_sent_ns == LEASE_NONE ||
-		    peer->heard_ns < p->now_ns - 3 * p->config.heartbeat_ns)
+		    !timescale_is_recent(p, peer->heard_ns))
 			continue;
 		if (replica_equal(member_id(p, i), p->master.yield_to))
 			return i;
@@ -237,16 +238,19 @@ void lead_progress(struct paxos *p)
 		lead_release(p, "handed over");
 }
 
+/* The master waits for a whole current lease, even if the followers have yet to grant as much. */
 static int64_t lead_lapse_ns(const struct paxos *p)
 {
-	int64_t until_ns = p->master.elected_ns + p->config.lease_ns;
+	const struct master *m = &p->master;
+	int64_t until_ns = m->elected_ns + paxos_lease_ns(p);
 
 	/* A follower may have to write the length of the lease before its first answer. */
-	if (p->master.lease_until_ns == LEASE_NONE)
+	if (m->confirmed_ns == LEASE_NONE)
 		until_ns += 2 * paxos_quorum_write_ns(p);
-	if (until_ns < p->master.lease_until_ns)
-		until_ns = p->master.lease_until_ns;
-	return until_ns + p->config.heartbeat_ns;
+	else
+		until_ns = time_later(until_ns, lease_end(m->confirmed_ns, paxos_lease_ns(p),
+							  p->config.drift_ppm));
+	return time_later(until_ns, m->lease_until_ns) + p->config.heartbeat_ns;
 }
 
 /*
@@ -262,8 +266,8 @@ static bool lead_stand_again_due(const struct paxos *p)
 	for (uint32_t i = 0; i < p->places.count; i++) {
 		const struct peer *peer = &p->peers[i];
 		if (peer->refused_since_ns != TIME_NEVER &&
-		    p->now_ns - peer->refused_since_ns >= REFUSER_PATIENCE_NS &&
-		    p->now_ns - peer->refused_last_ns <= 3 * p->config.heartbeat_ns)
+		    p->now_ns - peer->refused_since_ns >= timescale_patience_ns(p) &&
+		    timescale_is_recent(p, peer->refused_last_ns))
 			return true;
 	}
 	return false;
@@ -271,7 +275,7 @@ static bool lead_stand_again_due(const struct paxos *p)
 
 static void lead_stand_again(struct paxos *p)
 {
-	p->stand_again_due_ns = p->now_ns + REFUSER_PAUSE_NS;
+	p->stand_again_due_ns = p->now_ns + PAXOS_ROTATION_NS;
 	paxos_move(p, PAXOS_CANDIDATE);
 	output_note(p, "a replica promised a higher ballot; standing again above it");
 	election_prepare(p);
@@ -309,6 +313,7 @@ static bool lead_timeouts(struct paxos *p)
 	}
 	if (p->now_ns >= lead_lapse_ns(p)) {
 		stall_lease_lapsed(p);
+		timescale_double(p);
 		lead_step_down(p, "no majority answers; the lease has lapsed");
 		return true;
 	}
@@ -331,6 +336,7 @@ void lead_tick(struct paxos *p)
 	}
 	if (lead_timeouts(p) || p->now_ns < due_ns)
 		return;
+	timescale_decay(p);
 	lead_heartbeat(p);
 	/* The next heartbeat leaves on time although this one is late: several belong to each
 	 * lease. */
@@ -371,7 +377,7 @@ void lead_on_heartbeat_ack(struct paxos *p, uint32_t from, const struct paxos_me
 	if (p->peers[from].durable_chosen.n < m->slot.n)
 		p->peers[from].durable_chosen = m->slot;
 	seen_promised(p, from, m->ballot);
-	if (lease_acknowledged(p, from, m->sequence) &&
+	if (lease_acknowledged(p, from, m) &&
 	    p->peers[from].heartbeat_sent_ns < (int64_t)m->sequence) {
 		p->peers[from].heartbeat_sent_ns = (int64_t)m->sequence;
 		p->peers[from].declines = m->declines;

@@ -81,6 +81,7 @@ static void place_clear(struct paxos *p, uint32_t place)
 	CHECK(place != p->self);
 	p->peers[place] = (struct peer){
 		.acked_sent_ns = LEASE_NONE,
+		.leased_until_ns = LEASE_NONE,
 		.refused_since_ns = TIME_NEVER,
 		.unanswered_ns = TIME_NEVER,
 		.sample_ns = LEASE_NONE,
@@ -268,8 +269,8 @@ static bool member_answers(const struct paxos *p, uint32_t member)
 {
 	const struct peer *peer = &p->peers[member];
 
-	return member == p->self || (peer->acked_sent_ns != LEASE_NONE &&
-				     peer->heard_ns >= p->now_ns - 3 * p->config.heartbeat_ns);
+	return member == p->self ||
+	       (peer->acked_sent_ns != LEASE_NONE && timescale_is_recent(p, peer->heard_ns));
 }
 
 /* With a short log, even a small lag can require a snapshot, and a restart to install it. */

@@ -93,6 +93,10 @@
 #define PAXOS_BULK_ROUND_TRIPS 10
 #define PAXOS_DISTANT_NS (16 * NS_PER_MS)
 
+/* Time for which a replica that has failed as master leaves mastership to others. It is long enough
+ * for all of them to get their turn. */
+#define PAXOS_ROTATION_NS (30 * NS_PER_S)
+
 /* Most weight of the commands in one slot. A heavier command gets a slot of its own. */
 #define PAXOS_SLOT_WEIGHT 1280u
 
@@ -102,7 +106,8 @@
 struct paxos_config {
 	struct replica_id self;
 	struct incarnation incarnation;
-	int64_t lease_ns;     /* L; default 400 ms */
+	int64_t lease_ns;     /* the shortest L; default 400 ms */
+	int64_t lease_cap_ns; /* L grows up to this while replicas answer late: see timescale.c */
 	int64_t heartbeat_ns; /* default 100 ms; at most lease_ns / 3 */
 	int32_t drift_ppm;    /* bound of each clock's rate error */
 	/* A master steps down when its oldest write is older, and other disks are faster; 1 s. */
@@ -138,7 +143,7 @@ struct paxos_seen {
 /* Durable state: what the store returns at start, and what each write changes. */
 struct paxos_durable {
 	struct ballot promised;
-	int64_t longest_lease_ns; /* longest L ever promised: the restart wait */
+	int64_t longest_lease_ns; /* the restart wait, which covers every outstanding grant */
 	struct slot chosen;       /* watermark; may lag behind the truth */
 	struct slot trimmed;      /* slots up to here are gone from the log */
 	uint32_t seen_count;
@@ -210,8 +215,13 @@ struct paxos_message {
 	/* ACCEPT, HEARTBEAT: the lowest slot that is in transit to the receiver, which need not
 	 * fetch it; LEARN: the first slot that is not wanted. 0: none. */
 	struct slot bound;
-	int64_t write_ns;  /* HEARTBEAT, HEARTBEAT_ACK, PROBE: the sender's paxos_write_ns() */
-	int64_t lease_ns;  /* ACCEPT, HEARTBEAT: L; REFUSAL, PROBE_REPLY: what remains */
+	int64_t write_ns; /* HEARTBEAT, HEARTBEAT_ACK, PROBE: the sender's paxos_write_ns() */
+	/* ACCEPT, HEARTBEAT: the shortest L; their answers: the granted L, or 0 for the shortest;
+	 * REFUSAL, PROBE_REPLY: what remains. */
+	int64_t lease_ns;
+	/* ACCEPT, HEARTBEAT: a longer L that the master asks for, or 0; VERDICT: the sender's
+	 * restart wait. */
+	int64_t wanted_ns;
 	uint64_t checksum; /* HEARTBEAT: of the value in the slot `chosen`; 0: not told */
 	/* HEARTBEAT, ACCEPT, PROBE: the time of sending, which the answer repeats;
 	 * CHALLENGE…VERDICT: nonce. */
@@ -392,8 +402,10 @@ void paxos_set_round_trip(struct paxos *p, int64_t round_trip_ns);
 /* Returns how long a log write has taken here lately, or the age of the unfinished one if that is
  * longer. */
 int64_t paxos_write_ns(const struct paxos *p, int64_t now_ns);
-/* Sets the same time of a peer. Until the first call its disk counts as fast. */
-void paxos_set_peer_write(struct paxos *p, struct replica_id peer, int64_t write_ns);
+/* Sets the same time of a peer, and its paxos_quorum_write_ns(), which is 0 if it is not known.
+ * Until the first call its disk counts as fast. */
+void paxos_set_peer_write(struct paxos *p, struct replica_id peer, int64_t write_ns,
+			  int64_t quorum_write_ns);
 /* Returns the write time of the fastest quorum of active voters; 0 if they are too few. */
 int64_t paxos_quorum_write_ns(const struct paxos *p);
 
@@ -481,6 +493,10 @@ int64_t paxos_leader_heard(const struct paxos *p);
 /* Returns the end of the master lease, or a time before now if there is none. Read the state first,
  * then compare the time. */
 int64_t paxos_lease_until(const struct paxos *p);
+/* Returns the current L: what this replica asks for as master, or has adopted from its master. */
+int64_t paxos_lease_ns(const struct paxos *p);
+/* Returns the timeout, lengthened in the same proportion as L. */
+int64_t paxos_scaled_ns(const struct paxos *p, int64_t timeout_ns);
 struct slot paxos_chosen(const struct paxos *p);
 const struct paxos_durable *paxos_durable(const struct paxos *p);
 /* Says why this replica takes no part, for a person; NULL if it takes part. Valid until the next

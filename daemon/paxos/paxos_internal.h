@@ -10,6 +10,7 @@
  *   member_log.c     changes of members as the log has them
  *   acceptor.c       promises and acceptances
  *   lease.c          both sides of the lease: grants to a master, and the master's own belief
+ *   timescale.c      lengthens the lease and the election timeouts while replicas answer late
  *   proposer.c       commands into values, values into slots, acknowledgements into choices
  *   fanout.c         which members an accept goes to first, and which get it later
  *   flow.c           flow control for the accepts to one member
@@ -96,10 +97,8 @@
 #define STAND_BACK_LEASES 4
 
 /* Mastership. */
-#define RESIGN_WAIT_NS (200 * NS_PER_MS)   /* wait for values under way, before the release */
-#define PROBE_WRITE_NS NS_PER_S            /* an idle master tests its disk this often */
-#define REFUSER_PATIENCE_NS (2 * NS_PER_S) /* time before a new ballot wins back a refusing peer */
-#define REFUSER_PAUSE_NS (30 * NS_PER_S)   /* least time between two such ballots */
+#define RESIGN_WAIT_NS (200 * NS_PER_MS) /* wait for values under way, before the release */
+#define PROBE_WRITE_NS NS_PER_S          /* an idle master tests its disk this often */
 
 /* Vetting. */
 #define GREET_RETRY_NS (100 * NS_PER_MS)
@@ -140,7 +139,8 @@ struct recalled {
 struct peer {
 	int64_t heard_ns; /* 0: never in this life */
 	enum paxos_presence presence;
-	int64_t write_ns; /* how long its disk takes, as it last said */
+	int64_t write_ns;        /* how long its disk takes, as it last said */
+	int64_t quorum_write_ns; /* likewise for the fastest quorum that it reaches; 0: not known */
 	struct slot chosen;
 	/* The peer's log begins after this slot, as it last said; 0: not known. */
 	struct slot trimmed;
@@ -149,6 +149,7 @@ struct peer {
 	/* Until then it is passed over: it did not answer when asked for its log. */
 	int64_t avoid_until_ns;
 	int64_t acked_sent_ns;    /* as master: sending time of the newest message it answered */
+	int64_t leased_until_ns;  /* as master: the end of its grant, as the master counts it */
 	int64_t refused_since_ns; /* as master: TIME_NEVER, or since when it refuses our ballot */
 	int64_t refused_last_ns;
 	/* As master: sending time of the newest heartbeat that it answered, and that answer. */
@@ -214,7 +215,6 @@ struct candidate {
 	int64_t asks_again_ns;       /* earliest time of the second PREPARE */
 	int64_t deadline_ns;         /* time to give up, without the time for disks and network */
 	size_t expected_bytes;       /* from each peer in this phase */
-	uint32_t failures;           /* in a row, for the back-off */
 	int64_t handover_until_ns; /* as the named successor: retries refusals at once until then */
 };
 
@@ -243,7 +243,8 @@ struct master {
 	struct slot reported_chosen; /* nothing is proposed up to here */
 	int64_t elected_ns;
 	int64_t heartbeat_due_ns;
-	int64_t sent_ns; /* when anything was last sent under the lease */
+	int64_t sent_ns;      /* when anything was last sent under the lease */
+	int64_t confirmed_ns; /* sending time of the newest message that a majority answered */
 	int64_t lease_until_ns;
 	bool leaving;               /* resigned, or yields; waits for values under way */
 	struct replica_id yield_to; /* the replica that it yields to; 0: the most up-to-date one */
@@ -309,6 +310,18 @@ struct stall {
 	/* How many masters in a row stepped down because of a stall, and when the last one did. */
 	uint32_t inherited;
 	int64_t inherited_ns;
+};
+
+struct timescale {
+	uint32_t doublings;
+	int64_t period_ns;  /* when the current period began */
+	int64_t slowest_ns; /* the longest that the lease had to last in that period */
+};
+
+/* The progress of `durable.longest_lease_ns` on its way to the disk. */
+struct restart_wait {
+	int64_t durable_ns; /* a restart would wait at least this long */
+	uint64_t write;     /* the write of the latest change */
 };
 
 /* A message that waits for the disk. */
@@ -385,9 +398,12 @@ struct paxos {
 	uint32_t tail_count;    /* entries that are present */
 	size_t tail_bytes;      /* of their values */
 	uint64_t promise_write; /* the write that makes `promised` and the longest lease durable */
-	int64_t restart_until_ns;
+	int64_t started_ns, restart_until_ns;
+	struct restart_wait restart_wait;
+	struct timescale timescale;
 	struct ballot grant_ballot;
 	int64_t grant_until_ns;
+	int64_t granted_ns; /* the length of the latest grant */
 	/* Promised lately: probes of others are refused until `hold_until_ns`. */
 	struct ballot hold_ballot;
 	int64_t hold_until_ns;
@@ -532,12 +548,36 @@ void acceptor_on_release(struct paxos *p, uint32_t from, const struct paxos_mess
 
 /* lease.c */
 int64_t lease_bar_ns(const struct paxos *p, struct ballot ballot);
-void lease_grant(struct paxos *p, struct ballot ballot, int64_t lease_ns);
+/* Binds this acceptor to the ballot's owner, and returns for how long. */
+int64_t lease_grant(struct paxos *p, struct ballot ballot, int64_t lease_ns, int64_t wanted_ns);
+/* Makes all answers wait until the restart wait covers that lease. */
 void lease_note_longest(struct paxos *p, int64_t lease_ns);
-/* Returns false if no message was ever sent at that time. */
-bool lease_acknowledged(struct paxos *p, uint32_t from, uint64_t sequence);
+/* Waits for a lease that this replica may have granted up to `since_ns`, and then forgotten. */
+void lease_may_be_forgotten(struct paxos *p, int64_t since_ns, int64_t lease_ns);
+void lease_persisted(struct paxos *p);
+void lease_renew_own(struct paxos *p);
+/* Fills in what an accept or a heartbeat says about the lease. */
+void lease_ask(const struct paxos *p, struct paxos_message *m);
+/* Takes the answer to such a message. Returns false if none was ever sent at that time. */
+bool lease_acknowledged(struct paxos *p, uint32_t from, const struct paxos_message *m);
+/* Returns the end of the lease that the answers prove; LEASE_NONE without a majority. */
 int64_t lease_computed(const struct paxos *p);
 void lease_refresh(struct paxos *p);
+
+/* timescale.c */
+int64_t timescale_longest_lease_ns(const struct paxos_config *config);
+/* Returns how long a master tolerates a stalled slot or a refusing peer, without the time for
+ * disks and the network. */
+int64_t timescale_patience_ns(const struct paxos *p);
+/* Returns whether a peer whose last message came at that time is still answering. */
+bool timescale_is_recent(const struct paxos *p, int64_t at_ns);
+void timescale_begin_period(struct timescale *t, int64_t now_ns);
+void timescale_double(struct paxos *p);
+/* Follows a master that asks for this lease; 0: for the shortest. */
+void timescale_adopt(struct paxos *p, int64_t lease_ns);
+/* Tells that a lease had to last so long to reach the next answer. */
+void timescale_answered(struct paxos *p, int64_t waited_ns);
+void timescale_decay(struct paxos *p);
 
 /* proposer.c */
 void proposer_pump(struct paxos *p);

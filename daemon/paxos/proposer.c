@@ -119,8 +119,7 @@ struct paxos_message *proposer_send_accept(struct paxos *p, struct slot slot, st
 	 * them. */
 	if (m->chosen.n > slot.n)
 		m->chosen = slot;
-	m->lease_ns = p->config.lease_ns;
-	m->sequence = (uint64_t)p->master.sent_ns;
+	lease_ask(p, m);
 	m->value = value_ref(value);
 	fanout_sent(p, member, slot);
 	return m;
@@ -395,7 +394,7 @@ void proposer_on_accepted(struct paxos *p, uint32_t from, const struct paxos_mes
 		return;
 	}
 	p->peers[from].refused_since_ns = TIME_NEVER;
-	if (lease_acknowledged(p, from, m->sequence))
+	if (lease_acknowledged(p, from, m))
 		fanout_accepted(p, from, m->slot, (int64_t)m->sequence);
 	seen_accepted(p, from, m->ballot, m->slot);
 	proposer_acknowledge(p, m->slot, from);

@@ -11,14 +11,9 @@
  */
 #include "paxos_internal.h"
 
-#define STALL_TIMEOUT_NS (2 * NS_PER_S)
 #define STALL_ROUND_TRIPS 8
 #define STALL_WRITES 2
 #define STALL_DOUBLINGS_MAX 4u
-/* Clients resend their requests to a new master within this time after it begins to serve. */
-#define INHERITED_WITHIN_NS (2 * NS_PER_S)
-/* Long enough for all other replicas to get their turn. */
-#define STALL_STAND_BACK_NS (30 * NS_PER_S)
 
 static const struct tail_entry *stall_oldest(const struct paxos *p)
 {
@@ -70,10 +65,11 @@ void stall_released(struct stall *s, int64_t now_ns, uint32_t stalls)
 /* Returns how many masters in a row have stepped down over what seems to be this stall. */
 static uint32_t stall_predecessors(const struct paxos *p)
 {
-	const int64_t within_ns = INHERITED_WITHIN_NS + STALL_ROUND_TRIPS * p->round_trip_ns +
+	/* Clients resend their requests to a new master within this time after its election. */
+	const int64_t within_ns = timescale_patience_ns(p) + STALL_ROUND_TRIPS * p->round_trip_ns +
 				  STALL_WRITES * disks_slowest_ns(p, 0) * 2;
 
-	return p->master.elected_ns - p->stall.inherited_ns < STALL_STAND_BACK_NS &&
+	return p->master.elected_ns - p->stall.inherited_ns < PAXOS_ROTATION_NS &&
 			       p->stall.since_ns - p->master.elected_ns < within_ns
 		       ? p->stall.inherited
 		       : 0;
@@ -81,12 +77,11 @@ static uint32_t stall_predecessors(const struct paxos *p)
 
 static int64_t stall_timeout_ns(const struct paxos *p, const struct tail_entry *e)
 {
-	/* An accept that was lost is sent again before the timeout ends. */
-	int64_t timeout_ns = time_later(STALL_TIMEOUT_NS, 4 * p->config.heartbeat_ns) +
+	int64_t timeout_ns = timescale_patience_ns(p) +
 			     flow_transfer_ns(value_bytes(e->value).size) / 2;
 
 	timeout_ns <<= stall_predecessors(p);
-	if (p->stall.since_ns - p->stall.large_at_ns < 10 * STALL_STAND_BACK_NS)
+	if (p->stall.since_ns - p->stall.large_at_ns < 10 * PAXOS_ROTATION_NS)
 		timeout_ns = time_later(timeout_ns, 2 * p->stall.large_ns);
 	return timeout_ns + STALL_ROUND_TRIPS * p->round_trip_ns +
 	       STALL_WRITES * disks_slowest_ns(p, e->acks);
@@ -105,12 +100,12 @@ bool stall_step_down(struct paxos *p)
 {
 	const struct tail_entry *e = stall_oldest(p);
 
-	if (e == NULL || p->now_ns - p->stall.since_ns < STALL_TIMEOUT_NS ||
+	if (e == NULL || p->now_ns - p->stall.since_ns < timescale_patience_ns(p) ||
 	    p->now_ns - p->stall.since_ns < stall_timeout_ns(p, e) || !stall_has_successor(p, e))
 		return false;
 	p->master.stalls = stall_predecessors(p) + 1;
 	stall_released(&p->stall, p->now_ns, p->master.stalls);
-	election_stand_back(p, STALL_STAND_BACK_NS);
+	election_stand_back(p, PAXOS_ROTATION_NS);
 	lead_release(p, "heartbeats are answered, but log entries do not reach a quorum; check the "
 			"MTU and the bandwidth of this replica's network");
 	return true;

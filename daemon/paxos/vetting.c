@@ -153,7 +153,7 @@ void vetting_start(struct paxos *p)
  * lease that this replica may have granted must end. */
 static int64_t vetting_all_voters_wait_ns(const struct paxos *p)
 {
-	return ALL_VOTERS_WAIT_NS + p->config.lease_ns +
+	return ALL_VOTERS_WAIT_NS + timescale_longest_lease_ns(&p->config) +
 	       4 * (p->round_trip_ns + paxos_write_ns(p, p->now_ns));
 }
 
@@ -251,6 +251,7 @@ void vetting_on_state(struct paxos *p, uint32_t from, const struct paxos_message
 	reply->granted = whole;
 	reply->last = m->last;
 	reply->trimmed = newest_change(p);
+	reply->wanted_ns = p->durable.longest_lease_ns;
 	if (whole) {
 		if (m->last)
 			recall_answer(p, from, m);
@@ -279,8 +280,7 @@ void vetting_on_verdict(struct paxos *p, uint32_t from, const struct paxos_messa
 		p->memory = PAXOS_MEMORY_UNSURE;
 		p->unsure_ns = p->now_ns;
 		/* The disk may have forgotten the lease that this replica granted last. */
-		if (p->restart_until_ns < p->now_ns + p->config.lease_ns)
-			p->restart_until_ns = p->now_ns + p->config.lease_ns;
+		lease_may_be_forgotten(p, p->now_ns, timescale_longest_lease_ns(&p->config));
 		write_unsure(p);
 		vetting_ask_again(p, MEMBER_NONE);
 		return;
@@ -295,6 +295,9 @@ void vetting_on_verdict(struct paxos *p, uint32_t from, const struct paxos_messa
 		paxos_mark_lost(p, why);
 		return;
 	}
+	/* A lost write that only raised the restart wait leaves no other evidence. */
+	if (m->wanted_ns > p->config.lease_ns)
+		lease_may_be_forgotten(p, p->started_ns, m->wanted_ns);
 	p->peers[from].verdict = VERDICT_WHOLE;
 	p->peers[from].changed = m->trimmed;
 	p->peers[from].recalled.offered = p->memory != PAXOS_MEMORY_WHOLE && m->last;

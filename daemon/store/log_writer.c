@@ -192,8 +192,17 @@ static enum error commit_batch(struct store *s, const struct log_work *work, str
 			       char **ret_trouble)
 {
 	const struct promise_record *file = &s->promise.newest;
-	int rc = db_run(s->log.begin);
+	int rc;
 
+	/* A promise file that is ahead of log.db proves a rollback, so it is lowered first. */
+	if (b->durable.longest_lease_ns < file->longest_lease_ns) {
+		const enum error e = promise_write(&s->promise, file->promised,
+						   b->durable.longest_lease_ns, ret_trouble);
+
+		if (e != ERROR_OK)
+			return e;
+	}
+	rc = db_run(s->log.begin);
 	if (rc == SQLITE_OK)
 		rc = put_batch(s, work, b);
 	if (rc == SQLITE_OK)

@@ -286,6 +286,9 @@ static void add_machine(const struct web_snapshot *s, struct buffer *b)
 	add(b, "chubby_loop_longest_seconds %.6f\n", seconds(s->longest_turn_ns));
 	add_head(b, "lease_seconds", "gauge", "how long a master here leads without an answer");
 	add(b, "chubby_lease_seconds %.3f\n", seconds(s->lease_ns));
+	add_head(b, "current_lease_seconds", "gauge",
+		 "the master's current lease, which grows while replicas answer each other late");
+	add(b, "chubby_current_lease_seconds %.3f\n", seconds(s->current_lease_ns));
 	if (s->directory != NULL && statvfs(s->directory, &disk) == 0) {
 		add_head(b, "disk_free_bytes", "gauge", "what this replica can still write");
 		add(b, "chubby_disk_free_bytes %llu\n",

@@ -113,7 +113,8 @@ struct web_snapshot {
 	uint64_t claims, claims_expired, claim_next_expiry_s;
 	int64_t longest_turn_ns; /* longest turn of the loop in the last minute */
 	int64_t lease_ns;        /* lease of a master here */
-	int64_t clock_rate_ppm;  /* how much faster the system's clock ran than the counter */
+	int64_t current_lease_ns;
+	int64_t clock_rate_ppm; /* how much faster the system's clock ran than the counter */
 	uint64_t refusals[WEB_REASONS_MAX]; /* by enum error */
 	struct web_times times;
 	uint64_t event_count; /* number of all events; `events` is a ring with the newest ones */

@@ -257,6 +257,7 @@ static void publish_meters(const struct replica *r, const struct store_counters 
 	s->elections = m->elections;
 	s->longest_turn_ns = slow_longest_turn_ns(r);
 	s->lease_ns = r->config->lease_ms * NS_PER_MS;
+	s->current_lease_ns = paxos_lease_ns(engine_paxos(r->engine));
 	s->clock_rate_ppm = clock_watch_rate_ppm(&r->clock_watch);
 	s->times = m->times;
 	s->times.log_sync = disk->log_sync;

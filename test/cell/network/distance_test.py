@@ -11,11 +11,11 @@ from lib.relay import Relay
 
 
 @contextlib.contextmanager
-def distant(one_way_s, lease_ms):
+def distant(one_way_s, lease_ms, *options):
     """Three replicas. Each is dialled at a relay, which leads to the port that it listens on."""
     base = ports.free_base(3)
-    with cells.Cell(3, addresses=lambda i: (None, f"127.0.0.1:{base + i}"), forwarded=True,
-                    lease_ms=lease_ms, started=False) as c, contextlib.ExitStack() as relays:
+    with cells.Cell(3, options, addresses=lambda i: (None, f"127.0.0.1:{base + i}"), started=False,
+                    forwarded=True, lease_ms=lease_ms) as c, contextlib.ExitStack() as relays:
         for i in 1, 2, 3:
             relays.enter_context(Relay(c.base + 100 + i, base + i, one_way_s))
         c.start(1, 2, 3)
@@ -37,15 +37,26 @@ def serves():
 
 @case
 def too_far():
-    """at 500 ms with the usual lease, status, doctor and the log name the round trip and lease"""
+    """at 500 ms the usual lease is extended, and status, doctor and the log recommend a lease"""
     with distant(0.25, cells.DEFAULTS) as c:
         for i in 1, 2, 3:
             cells.wait_for("the warning", lambda at=i: "too long for lease-ms = 400" in c.log(at))
-        status = c.chubby("status", check=False)
-        assert status.returncode == 69 and "set lease-ms = " in status.stderr, status
-        assert "the round trip to replica" in status.stdout, status
+        c.chubby("put", "--timeout", "60", "/ls/local/a", "text", timeout=70)
+        status = c.chubby("status").stdout
+        assert "lease extended to" in status and "set lease-ms = " in status, status
+        assert "the round trip to replica" in status, status
         (wrong,) = found(doctor(c)[2], "distance", "wrong")
         assert "round trips" in wrong["finding"] and "set lease-ms = " in wrong["advice"], wrong
+
+
+@case
+def beyond_the_longest_lease():
+    """if even an extended lease is too short, status says why the cell has no master"""
+    with distant(0.45, 100, "--heartbeat-ms", "25") as c:
+        def explained():
+            status = c.chubby("status", check=False)
+            return status.returncode == 69 and "set lease-ms = " in status.stderr
+        cells.wait_for("the explanation", explained)
 
 
 @case

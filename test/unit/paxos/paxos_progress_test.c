@@ -215,7 +215,7 @@ static void test_master_sends_the_same_burst_only_once(void **state)
 		assert_true(n->now_ns < 600 * NS_PER_S);
 		for (uint32_t i = 0; i < 9; i++)
 			paxos_set_peer_write(n->nodes[i / 3 + 1].p, (struct replica_id){i % 3 + 1},
-					     n->disk_low_ns);
+					     n->disk_low_ns, 0);
 		net_run(n, NET_HEARTBEAT_NS);
 		if (net_master(n) == 0 || net_master(n) == master)
 			continue;

@@ -302,6 +302,40 @@ static void promise_file_against_database(void **state)
 	fixture_release(&f);
 }
 
+static void store_restart_wait(struct fixture *f, int64_t wait_ns, struct image *ret_image)
+{
+	struct paxos_write w = {.number = ++f->number, .durable = f->durable};
+
+	w.promise_changed = wait_ns > f->durable.longest_lease_ns;
+	w.durable.longest_lease_ns = f->durable.longest_lease_ns = wait_ns;
+	store_write(f->store, &w);
+	fixture_wait(f);
+	*ret_image = image_take(f);
+}
+
+/* A lower restart wait reaches the promise file first, so no crash makes it look like a
+ * rollback. */
+static void restart_wait_is_lowered(void **state)
+{
+	struct image raised, lowered;
+	struct fixture f;
+
+	fixture_init(&f);
+	fixture_genesis(&f);
+	fixture_open(&f);
+	fixture_submit(&f, 1, 1, 1, 0);
+	fixture_wait(&f);
+	store_restart_wait(&f, 3000000000, &raised);
+	store_restart_wait(&f, 400000000, &lowered);
+	fixture_close(&f);
+	with_promise(&f, &raised, &lowered, PAXOS_MEMORY_WHOLE);
+	with_promise(&f, &lowered, &lowered, PAXOS_MEMORY_WHOLE);
+	with_promise(&f, &lowered, &raised, PAXOS_MEMORY_LOST);
+	image_release(&raised);
+	image_release(&lowered);
+	fixture_release(&f);
+}
+
 static void promise_slots_torn(void **state)
 {
 	struct image first, second;
@@ -643,6 +677,7 @@ int main(void)
 		cmocka_unit_test(tampered_rows_lose_memory),
 		cmocka_unit_test(lost_store_reports_nothing),
 		cmocka_unit_test(promise_file_against_database),
+		cmocka_unit_test(restart_wait_is_lowered),
 		cmocka_unit_test(promise_slots_torn),
 		cmocka_unit_test(promise_of_another_incarnation),
 		cmocka_unit_test(files_of_another_replica),
