@@ -7,6 +7,7 @@
 
 #include "admin.h"
 #include "base/clock.h"
+#include "wire/renewal.h"
 
 #define SERVER_TIMEOUT_NS (1500 * NS_PER_MS)
 #define AGAIN_NS (250 * NS_PER_MS)
@@ -18,7 +19,8 @@ struct question {
 	const struct replica_id *replicas;
 	uint32_t count;
 	uint64_t goal_slot;
-	int64_t goal_ns; /* when the goal was set; 0: never */
+	int64_t settle_until_ns; /* clients get at most this long to connect */
+	int64_t goal_ns;         /* when the goal was set; 0: never */
 	struct asked asked[ASKED_MAX];
 	uint32_t asked_count;
 	const struct asked *master;
@@ -120,6 +122,28 @@ static void count_voters(const struct question *q, struct verdict *v)
 		       missing);
 }
 
+/* Turns a yes into a no while clients are connecting to a voter that would remain, or to the
+ * master. */
+static void await_clients(const struct question *q, struct verdict *v)
+{
+	const struct reply *r = &q->master->reply;
+
+	if (v->error != ERROR_OK || clock_now_ns() >= q->settle_until_ns)
+		return;
+	for (uint32_t i = 0; i < r->status.replica_count; i++) {
+		const struct wire_replica_status *s = &r->status.replicas[i];
+
+		if (!s->settling || !status_counts(s) ||
+		    (is_named(q, s->id) && !replica_equal(s->id, r->status.master)))
+			continue;
+		v->error = ERROR_BUSY;
+		(void)snprintf(v->reason, sizeof(v->reason),
+			       "clients are still connecting to replica %u, which can take up to a "
+			       "minute; use --wait",
+			       s->id.n);
+	}
+}
+
 /* Returns a named replica that is not a member, or 0. */
 static uint32_t find_stranger(const struct question *q)
 {
@@ -156,6 +180,7 @@ static void judge_members(struct question *q, struct verdict *v)
 		voters += status_counts(&r->status.replicas[i]);
 	v->quorum = voters / 2 + 1;
 	count_voters(q, v);
+	await_clients(q, v);
 }
 
 /* Prefers a refusal, such as that of a certificate, to silence. */
@@ -223,7 +248,9 @@ int can_stop(const struct cli *c, struct chubby_operator *o, const struct replic
 	const int64_t limit_ns = c->settings.timeout_ms * NS_PER_MS;
 	const int64_t until_ns = limit_ns >= 0 ? clock_now_ns() + limit_ns : TIME_NEVER;
 	const int64_t timeout_ns = !waits && limit_ns > 0 ? limit_ns : SERVER_TIMEOUT_NS;
-	struct question q = {.replicas = replicas, .count = count};
+	struct question q = {.replicas = replicas,
+			     .count = count,
+			     .settle_until_ns = clock_now_ns() + RENEWAL_SETTLE_MAX_NS};
 	char said[REASON_BYTES] = "";
 
 	for (;;) {

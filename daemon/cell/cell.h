@@ -877,6 +877,8 @@ bool digest_equal(struct digest a, struct digest b);
 const struct node *cell_node_at(const struct cell *c, struct bytes path);
 const struct node *cell_node(const struct cell *c, uint64_t instance);
 const struct session *cell_session(const struct cell *c, struct session_id id);
+/* Returns whether the session holds or awaits a lock, or keeps an ephemeral node. */
+bool cell_session_holds(const struct cell *c, struct session_id id);
 const struct lock_holder *cell_holder(const struct cell *c, uint64_t instance,
 				      struct session_id session, struct handle_id handle);
 const struct lock_waiter *cell_waiter(const struct cell *c, uint64_t instance,

@@ -450,6 +450,13 @@ const struct session *cell_session(const struct cell *c, struct session_id id)
 	return s == NULL ? NULL : &s->session;
 }
 
+bool cell_session_holds(const struct cell *c, struct session_id id)
+{
+	const struct session_entry *s = session_find(c, id);
+
+	return s != NULL && (s->session.lock_count > 0 || s->keeper_count > 0);
+}
+
 const struct session *cell_session_after(const struct cell *c, struct session_id after)
 {
 	struct session_entry *s = after.n == UINT64_MAX

@@ -160,7 +160,7 @@ struct transfer {
 /* A requested shutdown; stop_wait.c shows the phases. */
 struct stop_wait {
 	enum stop_phase { STOP_NONE, STOP_WAITING, STOP_CLAIMED, STOP_RELEASED } phase;
-	int64_t check_at_ns, claimed_ns, until_ns;
+	int64_t asked_ns, check_at_ns, claimed_ns, until_ns;
 	struct slot goal;        /* a peer that has this slot counts as caught up */
 	char why[TROUBLE_BYTES]; /* why the shutdown is delayed; empty: it is not */
 };
@@ -364,6 +364,7 @@ bool transfer_answers(struct transfer *t, struct engine_output *out);
 bool transfer_is_declined(struct engine *e, int64_t now_ns);
 
 /* ---- stop_wait.c */
+bool engine_is_settling(const struct engine *e, int64_t now_ns);
 void stop_wait_tick(struct engine *e, int64_t now_ns);
 int64_t stop_wait_next_tick(const struct stop_wait *s);
 void stop_wait_tell(const struct engine *e, const struct engine_peer *to, int64_t now_ns,

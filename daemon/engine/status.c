@@ -59,6 +59,7 @@ static void own_status(const struct engine *e, int64_t now_ns, struct wire_repli
 	s->behind_ns = health.behind_ns;
 	s->resources = e->resources;
 	s->stopping = e->stop_wait.phase != STOP_NONE;
+	s->settling = engine_is_settling(e, now_ns);
 	s->partitioned = e->health.partitioned && !health.hears_master;
 	if (notice.text != NULL) {
 		s->trouble = bytes_of_text(notice.text);
@@ -82,6 +83,7 @@ static void peer_status(const struct engine_peer *p, int64_t now_ns, struct wire
 	s->behind_ns = p->gossip.health.behind_ns;
 	s->resources = p->gossip.resources;
 	s->stopping = p->gossip.stop_asked;
+	s->settling = p->gossip.settling;
 	s->round_trip_us = (uint64_t)(distance_round_trip_ns(&p->distance) + NS_PER_US - 1) /
 			   NS_PER_US;
 }

@@ -9,12 +9,17 @@
  * gossip that it sent after the claim began. Among replicas that stop concurrently, the last one to
  * claim therefore sees all other claims, and leaves a quorum. test/model/stop.c checks this.
  *
+ * In a large cell, a stop also waits while clients are connecting to a replica that has just
+ * started or been elected. Another failover would otherwise add to their handshakes.
+ *
  * Only availability depends on these rules: consensus is safe whenever a replica stops.
  */
 #include "engine_internal.h"
 
 #include <stdio.h>
 #include <string.h>
+
+#include "wire/renewal.h"
 
 #define CHECK_EVERY_NS (20 * NS_PER_MS)
 /* A shorter silence of a peer, or a shorter outage, is no reason to give up on the quorum. */
@@ -97,6 +102,28 @@ static struct tally count_voters(struct engine *e, const struct paxos_membership
 	return t;
 }
 
+bool engine_is_settling(const struct engine *e, int64_t now_ns)
+{
+	return e->master != NULL && master_clients_settle(e->master, now_ns);
+}
+
+/* Returns a voter to which clients are still connecting, or 0. The standby connections to this
+ * replica do not matter, since it is about to stop. */
+static uint32_t settling_voter(const struct engine *e, const struct paxos_membership *m,
+			       int64_t now_ns)
+{
+	if (now_ns - e->stop_wait.asked_ns >= RENEWAL_SETTLE_MAX_NS)
+		return 0;
+	for (uint32_t i = 0; i < e->peer_count; i++) {
+		const struct engine_peer *p = &e->peers[i];
+
+		if (is_voter(m, p->replica) && engine_peer_is_alive(p, now_ns) && p->told &&
+		    p->gossip.settling && !p->gossip.stop_claimed)
+			return p->replica.n;
+	}
+	return e->epoch.n != 0 && engine_is_settling(e, now_ns) ? e->config.self.n : 0;
+}
+
 /* Returns the phase that this membership allows next. For WAITING it also writes the reason. */
 static enum stop_phase phase_allowed(struct engine *e, const struct paxos_membership *m,
 				     int64_t now_ns, char ret_why[TROUBLE_BYTES])
@@ -104,9 +131,16 @@ static enum stop_phase phase_allowed(struct engine *e, const struct paxos_member
 	const bool has_claimed = e->stop_wait.phase == STOP_CLAIMED;
 	const uint32_t quorum = membership_majority(m);
 	const struct tally t = count_voters(e, m, now_ns);
+	const uint32_t settling = settling_voter(e, m, now_ns);
 
 	if (!is_voter(m, e->config.self) || (has_claimed && t.confirmed >= quorum))
 		return STOP_RELEASED;
+	if (!has_claimed && t.staying >= quorum && settling != 0) {
+		(void)snprintf(ret_why, TROUBLE_BYTES,
+			       "shutdown is delayed while clients are connecting to replica %u",
+			       settling);
+		return STOP_WAITING;
+	}
 	if (t.staying + (has_claimed ? t.yielding : 0) >= quorum)
 		return STOP_CLAIMED;
 	(void)snprintf(ret_why, TROUBLE_BYTES,
@@ -207,6 +241,7 @@ void stop_wait_tell(const struct engine *e, const struct engine_peer *to, int64_
 	}
 	g->stop_asked = e->stop_wait.phase != STOP_NONE;
 	g->stop_claimed = e->stop_wait.phase >= STOP_CLAIMED;
+	g->settling = engine_is_settling(e, now_ns);
 	g->needs_receiver = reached < membership_majority(m);
 }
 
@@ -215,7 +250,7 @@ void engine_stop_ask(struct engine *e, struct engine_time at, int64_t wait_ns)
 	const bool waits = wait_ns > 0 && e->stop_wait.phase == STOP_NONE;
 
 	e->stop_wait.until_ns = at.now_ns + wait_ns;
-	e->stop_wait.check_at_ns = at.now_ns;
+	e->stop_wait.check_at_ns = e->stop_wait.asked_ns = at.now_ns;
 	phase_set(e, waits ? STOP_WAITING : STOP_RELEASED, at.now_ns);
 }
 

@@ -49,6 +49,7 @@ static bool session_resolve(struct master *m, struct inbound *in)
 		return false;
 	}
 	quota_bind(m, in->lease, r->principal, r->from);
+	backlog_note_return(m, in->lease);
 	in->lease->has_returned = true;
 	in->lease->heard_ns = m->session_now_ns;
 	m->reachability.heard_ns = in->at->now_ns;

@@ -340,6 +340,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 		claims_skip_abandoned(m, at, outcome->result.instance);
 	if (e->kind == ENTRY_HISTORY_LIMITS)
 		history_limits_applied(m, at, e);
+	keepalive_review(m, e->session);
 	batches_continue(m, at, e);
 	watches_notify_first(m);
 	digest_due(m, at);

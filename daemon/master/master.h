@@ -56,10 +56,9 @@
  * that vanished without closing its connection may still be answered, once, before that count
  * begins.
  *
- * Thousands of sessions that come back to a new master have to queue for it. So it makes leases of
- * at least the default length longer: by MASTER_RETURN_NS for each session beyond the first
- * MASTER_RETURN_AT_ONCE. A marked session gets none of that, so the bound above grows by it only
- * once. No client is told of it: the next master may find fewer sessions, and give less.
+ * Thousands of sessions that come back to a new master may have to queue for it. While they do,
+ * sessions with at least the default lease do not expire, for up to MASTER_RETURN_MAX_NS beyond
+ * that lease (sessions/backlog.c). A session that the new master finds marked gets no extra time.
  *
  * Leases under load. Beyond `stretch_sessions` sessions, leases of at least the default grow in
  * proportion, up to the cell's longest; shorter ones were asked for with a purpose, and stay. The
@@ -121,10 +120,6 @@
 /* Longest lease that a client gets at its request; see "Leases under load". */
 #define MASTER_LEASE_ASKED_MAX_NS (CELL_SESSION_LEASE_MAX_NS - NS_PER_MS)
 #define MASTER_STRETCH_SESSIONS 20000
-/* Time that a session takes to come back after a failover, when many do at once: with TLS, what its
- * handshakes cost a master with one processor. The first MASTER_RETURN_AT_ONCE take no time. */
-#define MASTER_RETURN_NS (4 * NS_PER_MS)
-#define MASTER_RETURN_AT_ONCE 500u
 #define MASTER_RETURN_MAX_NS (60 * NS_PER_S)
 /* Average distance at which clients come to a new master if they have nothing to ask. Up to
  * MASTER_RETURN_CROWD clients need no distance. */
@@ -136,8 +131,6 @@
 #define MASTER_CONTAINERS_EVERY_NS (60 * NS_PER_S)
 /* Memory for the answers to the latest Changes: 120,000 of those with one operation. */
 #define MASTER_OUTCOMES_BYTES (16u << 20)
-/* Part of a session's lease that is left when its KeepAlive is answered: 5 of 12. */
-#define MASTER_KEEPALIVE_LEFT_PER_MILLE 417
 /* KeepAlives that are due within this time are answered together. */
 #define MASTER_KEEPALIVE_GRID_NS (256 * NS_PER_MS)
 /* Clients or locks that one tick handles, where all of them need work, so that the host hears the
@@ -358,6 +351,9 @@ int64_t master_stays_until(const struct master *m, int64_t now_ns);
 /* Return and take what replicas gossip about referrals. */
 struct referral_news master_referral_news(const struct master *m, int64_t now_ns);
 void master_referral_news_heard(struct master *m, int64_t now_ns, const struct referral_news *news);
+/* Returns whether many clients are still connecting to this replica: they open their standby
+ * connections after its start, and return to it after its election. */
+bool master_clients_settle(const struct master *m, int64_t now_ns);
 /* Tells that a client's request has arrived which another layer answers. */
 void master_client_arrived(struct master *m, int64_t now_ns);
 

@@ -13,6 +13,7 @@
 #include "master/guests/guests.h"
 #include "master/locks/locks.h"
 #include "master/requests/requests.h"
+#include "master/sessions/backlog.h"
 #include "master/sessions/sessions.h"
 #include "master/space/space.h"
 #include "master/watch/watch.h"
@@ -58,6 +59,9 @@ struct lease {
 	bool marked;       /* a mark may be in the log: see sessions/marks.c */
 	bool unmark_proposed;
 	bool has_returned; /* this master has accepted a request of it */
+	bool may_be_late;  /* it gets extra time while clients queue for this master */
+	bool polls;        /* its last KeepAlive asked for an immediate answer */
+	bool is_relaxed;   /* its held KeepAlive is timed for a session that holds nothing */
 	bool is_guest;
 	bool is_gateway;       /* it has sent this master a Renew */
 	uint64_t gateway_root; /* the instance that its latest Renew named */
@@ -108,7 +112,7 @@ struct takeover {
 	uint64_t lock;
 	/* No session up to this one can have a handle of an earlier master on a file. */
 	struct session_id handles_known_until;
-	int64_t return_extra_ns; /* time by which leases last longer, since many clients return */
+	int64_t backlog_until_ns; /* see sessions/backlog.c */
 };
 
 /* Whether clients reach this replica: see reachability.c. All times are on the host's clock; 0:

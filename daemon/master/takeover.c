@@ -18,7 +18,6 @@ void takeover_begin(struct master *m)
 		.phase = TAKEOVER_SESSIONS,
 		.began_ns = m->session_now_ns,
 		.revision = cell_meta(m->cell)->revision,
-		.return_extra_ns = lease_return_extra_ns(m),
 	};
 }
 

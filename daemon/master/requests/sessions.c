@@ -2,9 +2,9 @@
  * The requests of a client for its session: to create it, to keep it alive, to end it.
  * sessions/leases.c has the lease itself, and the answer to a KeepAlive.
  *
- * A KeepAlive (Chubby section 2.8) is held until the session's lease nears its end. It is answered
- * at once by a new master, when the client asks for that, or when pushes to it may have been lost.
- * A session that reads from its cache gets answers sooner: see cache/leases.c.
+ * A KeepAlive (Chubby section 2.8) is held until its renewal is due (wire/renewal.h). It is
+ * answered at once by a new master, when the client asks for that, or when pushes to it may have
+ * been lost. A session that reads from its cache gets answers sooner: see cache/leases.c.
  */
 #include "master/master_internal.h"
 #include "wire/path.h"
@@ -79,21 +79,6 @@ void create_session_applied(struct master *m, const struct moment *at, const str
 	reply_with(m, c->call, true, &out);
 }
 
-/*
- * Returns when to answer a KeepAlive. The time is rounded down to a grid that all sessions share, a
- * 32nd of the lease at most. What is due together costs one turn of the loop, and sessions that
- * share a stream get it in one message. They answer together, too.
- */
-static int64_t answer_time(const struct lease *l)
-{
-	int64_t at_ns = l->deadline_ns - l->granted_ns / 1000 * MASTER_KEEPALIVE_LEFT_PER_MILLE;
-	int64_t grid_ns = MASTER_KEEPALIVE_GRID_NS;
-
-	while (grid_ns > l->granted_ns / 32 && grid_ns > NS_PER_MS)
-		grid_ns /= 2;
-	return at_ns - at_ns % grid_ns;
-}
-
 void keepalive_request(struct master *m, struct inbound *in)
 {
 	struct lease *l = in->lease;
@@ -111,6 +96,7 @@ void keepalive_request(struct master *m, struct inbound *in)
 	if (in->stream.n != 0)
 		lease_bind_stream(m, l, in->stream);
 	l->keepalive = call_hold(m, in, CALL_HELD);
+	l->polls = in->r->keep_alive.immediate;
 	silent_remove(&m->sessions, l);
 	/* If the end of the session is on its way into the log, that will answer the KeepAlive. If
 	 * this mastership is over before, the next master may still know the session. */
@@ -118,7 +104,7 @@ void keepalive_request(struct master *m, struct inbound *in)
 		return;
 	cache_keepalive_heard(m, in);
 	held_locks_check(m, in);
-	due_ns = time_earlier(answer_time(l), cache_answer_time(m, in->at, l));
+	due_ns = time_earlier(keepalive_due_ns(m, l), cache_answer_time(m, in->at, l));
 	if (l->marked)
 		unmark_propose(m, in->at, l);
 	else if (in->r->keep_alive.immediate || !l->got_all_pushes || l->lost != NULL ||

@@ -5,6 +5,7 @@
  * stopped, or cut off from its majority, finds its sessions as it left them.
  */
 #include "master/master_internal.h"
+#include "wire/renewal.h"
 
 #define HANDLES_FREED_IN_A_TICK 16384
 /* A slot may end 128 sessions. */
@@ -134,8 +135,7 @@ struct lease *lease_inherit(struct master *m, const struct session *s)
 	l->deadline_ns = began_ns + time_earlier(left_ns, given_ns);
 	l->granted_ns = l->deadline_ns - began_ns;
 	l->return_until_ns = began_ns + left_ns;
-	if (!l->marked && !l->is_guest && l->lease_ns >= MASTER_LEASE_DEFAULT_NS)
-		l->return_until_ns += m->takeover.return_extra_ns;
+	l->may_be_late = !l->marked && !l->is_guest && l->lease_ns >= MASTER_LEASE_DEFAULT_NS;
 	/* Clients spread their return: before that time is over none of them is silent. */
 	l->heard_ns += return_within_ns(m);
 	former_lease_expect(&m->cache, l, s);
@@ -152,26 +152,6 @@ struct lease *lease_add(struct master *m, const struct moment *at, const struct 
 	l->created_here = true;
 	lease_extend(m, at, l);
 	return l;
-}
-
-int64_t lease_return_extra_ns(const struct master *m)
-{
-	uint64_t count = own_session_count(m);
-
-	if (count <= MASTER_RETURN_AT_ONCE)
-		return 0;
-	return time_earlier((int64_t)(count - MASTER_RETURN_AT_ONCE) * MASTER_RETURN_NS,
-			    MASTER_RETURN_MAX_NS);
-}
-
-int64_t return_within_ns(const struct master *m)
-{
-	uint64_t count = own_session_count(m);
-
-	if (count <= MASTER_RETURN_CROWD)
-		return 0;
-	return time_earlier((int64_t)(count - MASTER_RETURN_CROWD) * MASTER_RETURN_APART_NS,
-			    MASTER_RETURN_MAX_NS);
 }
 
 struct open_call *lease_wait(const struct lease *l, uint64_t ticket)
@@ -330,6 +310,36 @@ void lease_extend_backdated(struct master *m, struct lease *l, int64_t backdate_
 }
 
 /*
+ * The time is rounded down to a grid that all sessions share, a 32nd of the lease at most. What is
+ * due together costs one turn of the loop, and sessions that share a stream get it in one message.
+ * They answer together, too.
+ */
+int64_t keepalive_due_ns(const struct master *m, struct lease *l)
+{
+	int64_t at_ns, grid_ns = MASTER_KEEPALIVE_GRID_NS;
+
+	l->is_relaxed = !cell_session_holds(m->cell, (struct session_id){l->session});
+	at_ns = l->deadline_ns - l->granted_ns + renewal_interval_ns(l->granted_ns, !l->is_relaxed);
+	while (grid_ns > l->granted_ns / 32 && grid_ns > NS_PER_MS)
+		grid_ns /= 2;
+	return at_ns - at_ns % grid_ns;
+}
+
+void keepalive_review(struct master *m, struct session_id session)
+{
+	struct lease *l;
+
+	HASH_FIND(hh, m->sessions.leases, &session.n, sizeof(session.n), l);
+	if (l == NULL || !l->is_relaxed || l->answer.position == 0)
+		return;
+
+	const int64_t due_ns = keepalive_due_ns(m, l);
+
+	if (due_ns < l->answer.at_ns)
+		timers_set(&m->timers, &l->answer, due_ns);
+}
+
+/*
  * Extends the lease and answers. The client's lease ends at its send time plus what the answer
  * says; the deadline here is counted from now, which is later. The answer needs the master lease: a
  * deposed master extends nothing.
@@ -376,6 +386,11 @@ void lease_expire(struct master *m, const struct moment *at, struct lease *l)
 	/* The client came in time: the session is extended as soon as its mark is removed. */
 	if (l->unmark_proposed)
 		return;
+	if (backlog_excuses(m, l)) {
+		l->return_until_ns = m->takeover.backlog_until_ns;
+		timers_set(&m->sessions.expiries, &l->expiry, lease_ends_at(l));
+		return;
+	}
 	l->expiry_proposed = true;
 	l->end_cost = 1 + (s->guest != NULL ? s->guest->ephemeral_count : s->lock_count);
 	if (m->sessions.ending == 0)

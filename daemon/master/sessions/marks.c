@@ -33,13 +33,22 @@ void silent_remove(struct sessions *sessions, struct lease *l)
 	l->silent = false;
 }
 
+/* A client may leave no KeepAlive here, and ask for immediate answers instead. While it is
+ * connected and does so every third of its lease, it is on time. */
+static int64_t silent_after_ns(const struct lease *l)
+{
+	return l->polls && l->stream.n != 0 ? time_later(MASTER_SILENT_NS, l->granted_ns / 3)
+					    : MASTER_SILENT_NS;
+}
+
 /* Returns whether the session gets a mark now. A marked one gets a new mark each time, as its lease
  * runs on. */
 static bool mark_is_due(const struct master *m, const struct lease *l)
 {
 	if (l->expiry_proposed || l->unmark_proposed || lease_ends_at(l) <= m->session_now_ns)
 		return false;
-	return l->marked || m->session_now_ns - l->heard_ns >= MASTER_SILENT_NS;
+	return l->marked ||
+	       (m->session_now_ns - l->heard_ns >= silent_after_ns(l) && !backlog_excuses(m, l));
 }
 
 static void marks_propose(struct master *m, const struct moment *at,

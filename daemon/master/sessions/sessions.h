@@ -82,13 +82,8 @@ uint64_t own_session_count(const struct master *m);
 struct lease *lease_inherit(struct master *m, const struct session *s);
 /* Makes the lease of a session that was created just now. */
 struct lease *lease_add(struct master *m, const struct moment *at, const struct session *s);
-/* Returns the time over which the clients should spread their return, if this master fails. */
-int64_t return_within_ns(const struct master *m);
 /* Returns when the session ends, on the session clock, unless it is extended. */
 int64_t lease_ends_at(const struct lease *l);
-/* Returns how much longer leases last under a new master, so that clients that queue for it are not
- * late. */
-int64_t lease_return_extra_ns(const struct master *m);
 /* Return whether the end of another session may be proposed, and when to ask again. */
 bool sessions_may_end(const struct master *m);
 int64_t sessions_end_next(const struct master *m);
@@ -112,6 +107,11 @@ struct open_call *lease_wait(const struct lease *l, uint64_t ticket);
 void lease_hold_wait(struct lease *l, struct open_call *c);
 void lease_drop_held(struct master *m, struct lease *l, struct open_call *c);
 void keepalive_answer(struct master *m, const struct moment *at, struct lease *l);
+
+/* Returns when to answer the session's KeepAlive, on the session clock. */
+int64_t keepalive_due_ns(const struct master *m, struct lease *l);
+/* Brings the answer forward if the session has become a holder since its KeepAlive arrived. */
+void keepalive_review(struct master *m, struct session_id session);
 
 /* ---- marks.c: remaining lease time of silent sessions, in the log */
 void silent_add(struct sessions *sessions, struct lease *l);

@@ -188,11 +188,12 @@ static void young_sweep(struct plain_acceptor *a, int64_t now_ns)
 
 /* ---- connections that wait ------------------------------------------------------------------ */
 
+/* A client sends its first request without waiting, so the end may be behind unread bytes. */
 static bool has_hung_up(int fd)
 {
-	char first;
+	struct pollfd p = {.fd = fd, .events = POLLRDHUP};
 
-	return recv(fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+	return poll(&p, 1, 0) == 1;
 }
 
 static void waiting_add(struct plain_acceptor *a, int fd)

@@ -246,60 +246,88 @@ static void leases_stretch_under_load(void **state)
 	world_free(&w);
 }
 
-/* Property: where many sessions come back to a new master, each has the time to queue for it; but
- * not one that was asked to be brief. */
+#define CROWD 200
+/* The others are due back within a second and a bit. */
+#define LATE_NS (2 * NS_PER_S)
+
+static void crowd_begin(struct world *w, struct session_id ret_sessions[CROWD])
+{
+	world_new(w);
+	world_begin(w);
+	for (uint32_t i = 0; i < CROWD; i++) {
+		ret_sessions[i] = world_session(w, 1 + i);
+		w->answer_count = 0;
+	}
+}
+
+/* Lets one session after the other return late, for so long. */
+static void crowd_returns(struct world *w, const struct session_id *sessions, int64_t for_ns)
+{
+	for (uint32_t i = 1; i <= for_ns / LATE_NS; i++) {
+		world_pass(w, LATE_NS);
+		assert_non_null(world_answer(w, world_keep_alive(w, 1 + i, sessions[i])));
+		w->answer_count = 0;
+	}
+}
+
+/* Property: while sessions queue for a new master, the others have time to do so too; but not one
+ * that was asked to be brief. */
 static void many_have_time_to_return(void **state)
 {
 	struct request brief = {.kind = MESSAGE_CREATE_SESSION,
-				.create_session = {.lease_ns = 2 * NS_PER_S}};
-	const int64_t more_ns = 500 * MASTER_RETURN_NS;
-	struct session_id first, quick;
+				.create_session = {.lease_ns = 6 * NS_PER_S}};
+	struct session_id sessions[CROWD], quick;
 	struct world w;
 
 	(void)state;
-	world_new(&w);
-	world_begin(&w);
-	quick = world_call(&w, 1, &brief)->create_session.session;
-	first = world_session(&w, 2);
-	for (uint32_t i = 2; i < MASTER_RETURN_AT_ONCE + 500; i++) {
-		(void)world_session(&w, 1 + i);
-		w.answer_count = 0;
-	}
+	crowd_begin(&w, sessions);
+	quick = world_call(&w, CROWD + 1, &brief)->create_session.session;
 	world_fail_over(&w);
-	world_pass(&w, 3 * NS_PER_S);
+	crowd_returns(&w, sessions, 20 * NS_PER_S);
 	assert_null(cell_session(w.cell, quick));
-	world_pass(&w, 9 * NS_PER_S + more_ns - NS_PER_S / 2);
-	assert_non_null(cell_session(w.cell, first));
-	world_pass(&w, NS_PER_S);
-	assert_null(cell_session(w.cell, first));
+	world_pass(&w, 4 * NS_PER_S);
+	assert_non_null(cell_session(w.cell, sessions[0]));
+	world_pass(&w, 2 * NS_PER_S);
+	assert_null(cell_session(w.cell, sessions[0]));
 	world_free(&w);
 }
 
-/* Property: who is back is not told of the time that he had for it: the next master may find fewer
- * sessions, and would end this one while its client counts on the lease. */
+/* Property: that time has a limit, however long the queue is. */
+static void time_to_return_is_capped(void **state)
+{
+	struct session_id sessions[CROWD];
+	struct world w;
+
+	(void)state;
+	crowd_begin(&w, sessions);
+	world_fail_over(&w);
+	crowd_returns(&w, sessions, MASTER_LEASE_DEFAULT_NS + MASTER_RETURN_MAX_NS - LATE_NS);
+	assert_non_null(cell_session(w.cell, sessions[0]));
+	world_pass(&w, LATE_NS + NS_PER_S);
+	assert_null(cell_session(w.cell, sessions[0]));
+	world_free(&w);
+}
+
+/* Property: without a queue there is no extra time, and a client is never told of any: the next
+ * master would end this session while its client counts on the lease. */
 static void time_to_return_is_not_promised(void **state)
 {
-	struct session_id first;
+	struct session_id sessions[CROWD];
 	struct answer *a;
 	struct world w;
 
 	(void)state;
-	world_new(&w);
-	world_begin(&w);
-	first = world_session(&w, 1);
-	for (uint32_t i = 1; i < MASTER_RETURN_AT_ONCE + 500; i++) {
-		(void)world_session(&w, 1 + i);
-		w.answer_count = 0;
-	}
+	crowd_begin(&w, sessions);
 	world_fail_over(&w);
 	world_pass(&w, 100 * NS_PER_MS);
-	a = world_answer(&w, world_keep_alive(&w, 1, first));
+	a = world_answer(&w, world_keep_alive(&w, 1, sessions[0]));
 	assert_non_null(a);
 	assert_int_equal(a->reply.keep_alive.left_ns, MASTER_LEASE_DEFAULT_NS);
-	world_pass(&w, MASTER_LEASE_DEFAULT_NS);
-	assert_non_null(cell_session(w.cell, first));
-	world_pass(&w, 500 * MASTER_RETURN_NS);
-	assert_null(cell_session(w.cell, first));
+	world_pass(&w, MASTER_LEASE_DEFAULT_NS - NS_PER_S / 2);
+	assert_non_null(cell_session(w.cell, sessions[0]));
+	world_pass(&w, NS_PER_S);
+	assert_null(cell_session(w.cell, sessions[0]));
+	assert_null(cell_session(w.cell, sessions[CROWD - 1]));
 	world_free(&w);
 }
 
@@ -413,6 +441,7 @@ int main(void)
 		cmocka_unit_test(refused_unmark_comes_again),
 		cmocka_unit_test(leases_stretch_under_load),
 		cmocka_unit_test(many_have_time_to_return),
+		cmocka_unit_test(time_to_return_is_capped),
 		cmocka_unit_test(time_to_return_is_not_promised),
 		cmocka_unit_test(idle_session_ends),
 		cmocka_unit_test(idle_end_is_not_overtaken),

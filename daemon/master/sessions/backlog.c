@@ -1,0 +1,56 @@
+/*
+ * Extra time for sessions whose clients are still queueing for a new master.
+ *
+ * The master tells its clients in advance over how much time to spread their return. A session that
+ * returns later than that shows a backlog of reconnections, at a replica or at the clients. While
+ * such sessions keep arriving, the others are neither marked nor expired. No client is told of the
+ * extra time, so it cannot prolong a lease that a client relies on.
+ */
+#include "master/master_internal.h"
+#include "wire/renewal.h"
+
+/* The time that a client needs to notice a failover and find the new master. */
+#define SEARCH_NS (1 * NS_PER_S)
+/* The backlog is over when no session has returned for this long. */
+#define QUIET_NS (5 * NS_PER_S)
+
+int64_t return_within_ns(const struct master *m)
+{
+	uint64_t count = own_session_count(m);
+
+	if (count <= MASTER_RETURN_CROWD)
+		return 0;
+	return time_earlier((int64_t)(count - MASTER_RETURN_CROWD) * MASTER_RETURN_APART_NS,
+			    MASTER_RETURN_MAX_NS);
+}
+
+bool master_clients_settle(const struct master *m, int64_t now_ns)
+{
+	const int64_t within_ns = return_within_ns(m);
+	const int64_t period_ns = time_earlier(renewal_standby_period_ns(within_ns),
+					       RENEWAL_SETTLE_MAX_NS);
+
+	if (now_ns - m->config.started_ns < period_ns)
+		return true;
+	return m->serving && within_ns > 0 &&
+	       m->session_now_ns < time_later(m->takeover.began_ns + within_ns + MASTER_SILENT_NS,
+					      m->takeover.backlog_until_ns);
+}
+
+void backlog_note_return(struct master *m, const struct lease *l)
+{
+	struct takeover *t = &m->takeover;
+	const int64_t within_ns = return_within_ns(m);
+
+	if (l->has_returned || l->created_here || within_ns == 0 ||
+	    m->session_now_ns <= t->began_ns + within_ns + SEARCH_NS)
+		return;
+	t->backlog_until_ns = time_earlier(m->session_now_ns + QUIET_NS,
+					   t->began_ns + MASTER_LEASE_DEFAULT_NS +
+						   MASTER_RETURN_MAX_NS);
+}
+
+bool backlog_excuses(const struct master *m, const struct lease *l)
+{
+	return l->may_be_late && m->session_now_ns < m->takeover.backlog_until_ns;
+}
