@@ -282,6 +282,35 @@ static void message_hand_over(struct chubby_call *c, struct arena *message)
 	arena_init(message, TRANSPORT_ARENA_MAX_BYTES);
 }
 
+static void connections_report(struct chubby *cell)
+{
+	for (uint32_t i = 0; i < session_standby_servers(cell->session); i++)
+		session_server_connected(cell->session, i,
+					 transport_is_connected(cell->member.user,
+								session_server(cell->session, i)));
+}
+
+static void network_act(struct chubby *cell, const struct session_action *a)
+{
+	struct transport_user *user = cell->member.user;
+
+	transport_user_queues(user, session_is_in_crowd(cell->session));
+	if (a->kind == SESSION_ASK) {
+		/* The server may hold the answer for this time, and then it is under way. */
+		CHECK(transport_ask(user, session_server(cell->session, a->server), a->place,
+				    a->question, &a->request,
+				    a->request.find_master.wait_ns + NS_PER_S));
+	} else if (a->kind == SESSION_CONNECT) {
+		transport_connect(user, session_server(cell->session, a->server), a->link);
+	} else if (a->kind == SESSION_DISCONNECT) {
+		transport_disconnect(user, a->link, a->silent);
+	} else {
+		transport_standby(user, session_server(cell->session, a->server), &a->request,
+				  a->until_ns);
+		connections_report(cell);
+	}
+}
+
 /* Carries out the actions of the session core. `message` is the arena of the message that has led
  * to them; NULL: there was none. */
 static void actions_carry_out(struct chubby *cell, struct arena *message)
@@ -298,19 +327,10 @@ static void actions_carry_out(struct chubby *cell, struct arena *message)
 
 		switch (a->kind) {
 		case SESSION_ASK:
-			/* The server may hold the answer for this time, and then it is under
-			 * way. */
-			CHECK(transport_ask(cell->member.user,
-					    session_server(cell->session, a->server), a->place,
-					    a->question, &a->request,
-					    a->request.find_master.wait_ns + NS_PER_S));
-			break;
 		case SESSION_CONNECT:
-			transport_connect(cell->member.user,
-					  session_server(cell->session, a->server), a->link);
-			break;
 		case SESSION_DISCONNECT:
-			transport_disconnect(cell->member.user, a->link, a->silent);
+		case SESSION_STANDBY:
+			network_act(cell, a);
 			break;
 		case SESSION_SEND:
 			request_send(cell, a);
@@ -493,6 +513,8 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 	int64_t now_ns = input_time(cell);
 
 	link_activity_report(cell, now_ns);
+	if (ev->kind != TRANSPORT_MESSAGE || ev->reply.error == ERROR_NOT_MASTER)
+		connections_report(cell);
 	if (ev->shortage != SHORTAGE_NONE)
 		session_lacks(cell->session, ev->kind == TRANSPORT_ANSWER ? ev->question : ev->link,
 			      ev->shortage);

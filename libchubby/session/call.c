@@ -115,7 +115,7 @@ uint64_t session_call(struct session *s, int64_t now_ns, const struct session_re
 		claim_call_begin(s, c, r);
 	call_deadline_set(s, c, r->deadline_ns);
 	if (r->request->kind == MESSAGE_CLOSE && s->handles > 0)
-		s->handles--;
+		s->may_hold = --s->handles > 0 && s->may_hold;
 	if (r->request->kind == MESSAGE_CLOSE)
 		watch_forget(s, r->request->handle);
 	if (HASH_CNT(hh, s->calls) > SESSION_CALLS_MAX && r->request->kind != MESSAGE_CLOSE) {

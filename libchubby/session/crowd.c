@@ -29,6 +29,11 @@ bool crowd_is_there(const struct session *s)
 	return s->return_within_ns > 0;
 }
 
+bool session_is_in_crowd(const struct session *s)
+{
+	return crowd_is_there(s);
+}
+
 /* Whether no caller waits for an answer of the cell. Callers that wait for a lock keep their
  * place in its queue. */
 static bool is_calm(const struct session *s)

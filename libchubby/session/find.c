@@ -90,9 +90,7 @@ bool server_learn(struct session *s, struct bytes address, uint32_t *ret_server)
 	return true;
 }
 
-/* Whether the link leads to this server, also under another address: "localhost:7401" and
- * "127.0.0.1:7401" may be one replica. */
-static bool is_linked(const struct session *s, uint32_t server)
+bool find_is_linked(const struct session *s, uint32_t server)
 {
 	return s->link_state != LINK_NONE &&
 	       s->servers[server].replica == s->servers[s->link_server].replica;
@@ -106,13 +104,13 @@ static void ask_left_out(struct session *s)
 	for (uint32_t i = 0; i < s->server_count; i++) {
 		struct server *v = &s->servers[i];
 
-		if (v->question == 0 && v->ask_at_ns == TIME_NEVER && !is_linked(s, i))
+		if (v->question == 0 && v->ask_at_ns == TIME_NEVER && !find_is_linked(s, i))
 			v->ask_at_ns = v->avoid_until_ns > begin_ns ? v->avoid_until_ns : begin_ns;
 	}
 	find_tick(s);
 }
 
-/* Puts the servers into a random order, with the lost master last. */
+/* Puts the servers into a random order, with the connected ones first and the lost master last. */
 static void servers_shuffle(struct session *s, uint32_t order[SESSION_SERVERS_MAX])
 {
 	for (uint32_t i = 0; i < s->server_count; i++) {
@@ -120,6 +118,14 @@ static void servers_shuffle(struct session *s, uint32_t order[SESSION_SERVERS_MA
 
 		order[i] = order[j];
 		order[j] = i;
+	}
+	for (uint32_t i = 0, front = 0; i < s->server_count; i++) {
+		const uint32_t server = order[i];
+
+		if (s->servers[server].is_connected) {
+			order[i] = order[front];
+			order[front++] = server;
+		}
 	}
 	for (uint32_t i = 0; i + 1 < s->server_count; i++) {
 		if (order[i] == s->link_server) {
@@ -150,7 +156,7 @@ void find_begin(struct session *s)
 		v->ask_at_ns = TIME_NEVER;
 		v->tried = false;
 		/* The silent master is not asked about itself. */
-		if (is_linked(s, order[i]))
+		if (find_is_linked(s, order[i]))
 			continue;
 		if (!crowd && s->now_ns < v->avoid_until_ns) {
 			v->ask_at_ns = begin_ns + ASK_NEXT_NS;
@@ -253,7 +259,7 @@ static void ask_another(struct session *s)
 static void master_named(struct session *s, struct server *teller, uint32_t master,
 			 const struct reply *r)
 {
-	if (is_linked(s, master)) {
+	if (find_is_linked(s, master)) {
 		/* The replicas still name the silent master: it is probably slow, not gone. */
 		int64_t pause_ns = doubled_ns(AGAIN_NS, s->named_again++) +
 				   crowd_queue_ns(s, s->now_ns);

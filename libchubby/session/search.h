@@ -9,6 +9,9 @@ void find_begin(struct session *s);
 void find_end(struct session *s);
 void find_tick(struct session *s);
 int64_t find_next_tick(const struct session *s);
+/* Whether the link leads to this server, also under another address: "localhost:7401" and
+ * "127.0.0.1:7401" may be one replica. */
+bool find_is_linked(const struct session *s, uint32_t server);
 /* Whether the session has no link, and will ask no server for the master. */
 bool find_is_stuck(const struct session *s);
 /* Takes the answer "not master", with the address of the master if the replica knows it. The
@@ -32,6 +35,12 @@ void crowd_put_off(struct session *s, bool was_live);
 /* Whether a call has come since, so that the attempt must begin now. */
 bool crowd_is_left(const struct session *s);
 void crowd_leave(struct session *s);
+
+/* ---- standby.c ---- */
+/* Whether the session may hold or await a lock, or keep an ephemeral node. */
+bool session_is_holder(const struct session *s);
+void standby_tick(struct session *s);
+int64_t standby_next_tick(const struct session *s);
 
 /* ---- cell.c ---- */
 /* Notes the id that the application names; NULL: none. */

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "wire/renewal.h"
+
 #define ACTIONS_MAX 1000000u
 
 /* The allowed moves, from each state (row) to each state (column). */
@@ -297,20 +299,26 @@ static int64_t patience_ns(const struct session *s, int64_t near_ns)
 	return near_ns + (s->quickest_ns != TIME_NEVER ? s->quickest_ns : 0);
 }
 
+/* The master answers a held KeepAlive when the renewal is due. If that answer is late by a
+ * 24th of the lease, the client asks for an immediate one. This also renews a holder's lease in
+ * time at a master of release 0.5, which holds every KeepAlive for 7/12 of the lease. */
 static int64_t keepalive_overdue_ns(const struct session *s)
 {
-	int64_t soon_ns = s->keepalive_sent_ns + SESSION_SUSPECT_NS;
-	int64_t ending_ns = s->lease_end_ns - s->lease_told_ns / 4;
+	const int64_t soon_ns = s->keepalive_sent_ns + SESSION_SUSPECT_NS;
+	const int64_t lease_ns = s->lease_told_ns;
+	const int64_t relaxed_ns = renewal_interval_ns(lease_ns, false);
+	const int64_t interval_ns = renewal_interval_ns(lease_ns, session_is_holder(s));
+	const int64_t late_ns = interval_ns < relaxed_ns
+					? patience_ns(s, interval_ns + lease_ns / 24)
+					: lease_ns / 3 * 2;
 
 	CHECK(s->keepalive_id != 0);
 	if (s->keepalive_immediate)
 		return s->keepalive_sent_ns + patience_ns(s, SESSION_SUSPECT_NS);
-	/* The master answers a KeepAlive that it holds when 5/12 of the lease are left. The
-	 * answer is late when a third is left. The lease may end sooner on this side: if the
-	 * last answer took long, the master counts from a later time, and would hold this
-	 * KeepAlive beyond the lease. */
-	return time_earlier(s->keepalive_sent_ns + s->lease_told_ns / 3 * 2,
-			    ending_ns > soon_ns ? ending_ns : soon_ns);
+	/* The lease may end sooner on this side: if the last answer took long, the master counts
+	 * from a later time, and would hold this KeepAlive beyond the lease. */
+	return time_earlier(s->keepalive_sent_ns + late_ns,
+			    time_later(s->lease_end_ns - lease_ns / 4, soon_ns));
 }
 
 /* The time at which the oldest call without an answer, or EndSession, was sent on the link. A call
@@ -442,6 +450,7 @@ void session_tick(struct session *s, int64_t now_ns)
 	suspect_tick(s);
 	probe_tick(s);
 	find_tick(s);
+	standby_tick(s);
 	calls_pump(s);
 }
 
@@ -461,7 +470,7 @@ int64_t session_next_tick(const struct session *s)
 		at_ns = time_earlier(at_ns, attach_late_at(s));
 	if (s->link_state == LINK_LIVE)
 		at_ns = time_earlier(at_ns, silence_at_ns(s));
-	at_ns = time_earlier(at_ns, probe_next_tick(s));
+	at_ns = time_earlier(at_ns, time_earlier(probe_next_tick(s), standby_next_tick(s)));
 	return time_earlier(at_ns, time_earlier(suspect_at_ns(s), find_next_tick(s)));
 }
 

@@ -26,6 +26,7 @@
  *             are of one cell
  *   link      one Session stream to the server that is believed to be master; at most one. A
  *             connection may fall silent although its server serves others: then it is made anew
+ *   standby   an idle connection to another replica, which makes a failover cheap (standby.c)
  *   attach    the first envelope of a link: CreateSession, or an immediate KeepAlive; until it is
  *             answered nothing else is sent
  *   call      one request of the application, completed exactly once
@@ -129,6 +130,9 @@ enum session_action_kind {
 	SESSION_CACHE_DROP,  /* drop the copies of `path`; if that is empty, all copies */
 	SESSION_CACHE_LEASE, /* copies may be read until `until_ns`; 0: not at all */
 	SESSION_VISITS_OVER, /* for gateways: `reply.renew` names visits that have ended */
+	/* Keep a connection to `server` until `until_ns`, and open it with `request` if there is
+	 * none. Nothing is reported back, and a driver may ignore this. */
+	SESSION_STANDBY,
 };
 
 /* An action for the driver. Everything borrowed is valid until session_actions_done(). */
@@ -243,6 +247,13 @@ void session_link_lost(struct session *s, int64_t now_ns, uint64_t link, const s
  * so does the question behind it. */
 bool session_doubts_link(const struct session *s, int64_t now_ns, uint64_t *ret_link);
 void session_link_moved(struct session *s, uint64_t link, int64_t at_ns);
+/* Returns the number of servers to which the session may have standby connections. The driver tells
+ * which of them are connected, after a STANDBY and before it reports the end of a link. The search
+ * for the master begins with those. */
+uint32_t session_standby_servers(const struct session *s);
+void session_server_connected(struct session *s, uint32_t server, bool is_connected);
+/* Whether the cell has so many clients that a slow handshake probably waits in a queue. */
+bool session_is_in_crowd(const struct session *s);
 void session_tick(struct session *s, int64_t now_ns);
 /* The time at which session_tick() must be called; TIME_NEVER: not at all. */
 int64_t session_next_tick(const struct session *s);

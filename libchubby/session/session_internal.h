@@ -5,6 +5,7 @@
  *   find.c       finds the master
  *   crowd.c      ... while thousands of clients do the same
  *   cell.c       ... and its cell
+ *   standby.c    ... without a handshake
  *   link.c       the link to the master: KeepAlives, and the lease
  *   call.c       calls: sending, answers, time
  *   order.c      which change is sent next
@@ -150,6 +151,7 @@ struct server {
 	bool own;               /* the server belongs, or belonged, to the session's cell */
 	bool member;            /* the last answer of that cell named it */
 	bool foreign;           /* in this search it said that it belongs to another cell */
+	bool is_connected;      /* see session_server_connected() */
 	uint32_t places;        /* addresses of its name; 0: not known */
 };
 
@@ -173,6 +175,13 @@ struct link_probe {
 	int64_t sent_ns;
 	int64_t wait_until_ns; /* the pending request is not abandoned before this time */
 	bool confirmed;        /* the latest answer came from a master */
+};
+
+struct standby {
+	int64_t at_ns; /* when the next replica is visited; 0: not planned */
+	uint32_t next;
+	bool has_held; /* since the last visit */
+	bool has_begun;
 };
 
 struct session {
@@ -229,6 +238,7 @@ struct session {
 	uint32_t slow_attaches; /* in a row: the server sent something, but late */
 	int64_t quickest_ns;    /* the fastest answer on this link; TIME_NEVER: there was none */
 	struct link_probe probe;
+	struct standby standby;
 	uint64_t attach_id;
 	uint64_t keepalive_id; /* 0: none under way */
 	int64_t keepalive_sent_ns;
@@ -255,6 +265,8 @@ struct session {
 	bool waits_refused;       /* ask about some waits again, with the next KeepAlive */
 	uint64_t handles;         /* that the application has open */
 	bool keeps_nodes;         /* a multi has made an ephemeral node */
+	/* One of these handles may have a lock or keep an ephemeral node. */
+	bool may_hold;
 	struct claimed *claimed;  /* owned; by handle */
 	uint64_t told;            /* revision of the latest grant that was told */
 	bool granted;             /* a caller was told of a grant, perhaps without a revision */

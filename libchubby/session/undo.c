@@ -225,7 +225,7 @@ void claim_told(struct session *s, struct bytes handle, const struct wire_grant 
 	const struct claimed *h = claimed_find(s, handle);
 
 	regrant_note(s, handle, grant->revision);
-	s->granted = true;
+	s->granted = s->may_hold = true;
 	if (grant->revision > s->told)
 		s->told = grant->revision;
 	for (struct call *c = h != NULL ? h->claims : NULL; c != NULL; c = c->next_claim) {
@@ -348,10 +348,12 @@ void seek_answered(struct session *s, struct call *c, const struct reply *r)
 
 void open_answered(struct session *s, struct call *c, const struct reply *r)
 {
-	if (r->error == ERROR_OK && c->caller_waits)
+	if (r->error == ERROR_OK && c->caller_waits) {
 		s->handles++;
-	else if (r->error == ERROR_OK && r->open.handle.size <= WIRE_HANDLE_MAX_BYTES)
+		s->may_hold = s->may_hold || r->open.stat.ephemeral;
+	} else if (r->error == ERROR_OK && r->open.handle.size <= WIRE_HANDLE_MAX_BYTES) {
 		(void)call_follow_up(s, r->open.handle, 0, MESSAGE_CLOSE);
+	}
 	call_complete(s, c, r);
 }
 

@@ -249,14 +249,14 @@ static struct lane *lane_find(const struct transport_user *u, uint64_t link)
 
 /* Closes the user's own connections that were only used to find the master. This is done after
  * the master has answered: if it does not, the others are asked again, and handshakes are
- * expensive. */
+ * expensive. In a crowd they stay for a while, since they may become standby connections. */
 static void rests_end(struct transport_user *u)
 {
 	struct connection *c, *next;
 
 	DL_FOREACH_SAFE2(u->connections, c, next, next)
 	{
-		if (c->mux == NULL && c->questions == NULL)
+		if (c->mux == NULL && c->questions == NULL && !u->queues)
 			connection_free(c);
 	}
 }

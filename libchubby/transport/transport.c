@@ -152,6 +152,11 @@ void transport_user_secure(struct transport_user *u, const char *directory)
 	u->tls = directory != NULL ? mem_strdup(directory) : NULL;
 }
 
+void transport_user_queues(struct transport_user *u, bool queues)
+{
+	u->queues = queues;
+}
+
 void transport_user_end(struct transport_user *u)
 {
 	if (u == NULL)

@@ -107,6 +107,15 @@ void transport_user_end(struct transport_user *u);
  * False: the request is too large to be sent. */
 MUST_USE bool transport_ask(struct transport_user *u, const char *address, uint32_t place,
 			    uint64_t number, const struct request *r, int64_t timeout_ns);
+/* Keeps a connection to that server until `until_ns`, even without calls. A new or long idle one is
+ * tested with `r`, whose answer is reported as that of question 0. */
+void transport_standby(struct transport_user *u, const char *address, const struct request *r,
+		       int64_t until_ns);
+/* Whether a call to that server would need no new connection. */
+bool transport_is_connected(const struct transport_user *u, const char *address);
+/* Tells whether the user's servers have so many clients that a late handshake probably waits in a
+ * queue. A second connection would then only lengthen that queue. */
+void transport_user_queues(struct transport_user *u, bool queues);
 void transport_connect(struct transport_user *u, const char *address, uint64_t number);
 /* Ends a link. `silent`: the server did not answer on it in time. Something in between may have
  * forgotten its connection, so that the next link gets another one. */

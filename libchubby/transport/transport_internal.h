@@ -91,6 +91,7 @@ struct transport_user {
 	struct transport *transport;
 	void *owner;
 	bool own_connection;
+	bool queues;                    /* see transport_user_queues() */
 	char *tls;                      /* owned: the directory of its files; NULL: none */
 	struct connection *connections; /* owned: its own connections */
 	struct question *questions;     /* owned: not reported yet */
@@ -186,6 +187,7 @@ struct connection {
 	int64_t connected_ns;        /* when its socket was connected; then, its first bytes came */
 	int64_t heard_ns;            /* 0: nothing yet */
 	int64_t sent_ns;             /* the time of the first bytes sent after that; 0: none yet */
+	int64_t kept_until_ns;       /* it is a standby connection until then */
 	bool doubted;                /* something sent before that got no answer */
 	bool greeted;                /* with TLS: the server sent something behind it */
 	struct mux *mux;             /* owned; NULL: none */

@@ -95,6 +95,7 @@ static void take_action(struct life *l, const struct session_action *a)
 		CHECK(a->reply.kind == MESSAGE_RENEW);
 		break;
 	case SESSION_CACHE_LEASE:
+	case SESSION_STANDBY:
 		CHECK(a->until_ns >= 0);
 		break;
 	}

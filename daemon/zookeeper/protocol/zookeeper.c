@@ -97,6 +97,7 @@ static void action_take(struct zookeeper *z, const struct session_action *a)
 		z->renewal.is_owed |= a->reply.renew.count == 0; /* a gateway has joined */
 		break;
 	case SESSION_NEWS:
+	case SESSION_STANDBY:
 	case SESSION_CACHE_DROP:
 	case SESSION_CACHE_LEASE:
 		break;

@@ -77,10 +77,10 @@ static void grant_of_the_gap_is_asked_for_again(void **state)
 	message(&c, l.link, sent(&c, MESSAGE_ACQUIRE)->call_id, &ticket);
 	l = back(&c, l, "d:4", 4);
 	refuse(&c, l.link, sent(&c, MESSAGE_WAIT)->call_id, MESSAGE_WAIT, ERROR_RESOURCE_EXHAUSTED);
-	for (int i = 0; i < 20 && !again; i++) {
-		at(&c, 5 * NS_PER_S);
+	for (int i = 0; i < 50 && !again; i++) {
+		at(&c, 2 * NS_PER_S);
 		again = sent(&c, MESSAGE_WAIT) != NULL;
-		kept_alive(&c, &l, 5 * NS_PER_S, LEASE, 4);
+		kept_alive(&c, &l, 2 * NS_PER_S, LEASE, 4);
 		again = again || sent(&c, MESSAGE_WAIT) != NULL;
 	}
 	assert_int_equal(session_state(c.s), SESSION_SAFE);

@@ -1,0 +1,98 @@
+/*
+ * Keeps a holder connected to every replica, so that a failover costs no handshake.
+ *
+ * When a master fails, all its clients need its successor within their leases. Thousands of TLS
+ * handshakes take longer than that. In a large cell, a holder therefore opens those connections in
+ * advance, one at a time. They carry nothing but questions for the master, so they cannot affect a
+ * lease, a lock or a cache. Every replica must be able to serve all clients anyway.
+ */
+#include "session/search.h"
+
+#include "wire/renewal.h"
+
+/* Processes that hold a lock only for a moment open no further connections. */
+#define STANDBY_AFTER_NS (1 * NS_PER_S)
+
+bool session_is_holder(const struct session *s)
+{
+	return s->waiting.count > 0 || s->keeps_nodes || s->may_hold;
+}
+
+static uint32_t standby_count(const struct session *s)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < s->server_count; i++)
+		count += s->servers[i].member && !find_is_linked(s, i);
+	return count;
+}
+
+static void standby_schedule(struct session *s, int64_t least_ns)
+{
+	const uint32_t count = standby_count(s);
+	const int64_t step_ns = renewal_standby_period_ns(s->return_within_ns) /
+				(count > 0 ? count : 1);
+
+	s->standby.at_ns = s->now_ns + least_ns + rng_between(&s->rng, step_ns / 2, step_ns);
+}
+
+/* Asks the driver to keep a connection to the next member, for two rounds. */
+static void standby_visit(struct session *s)
+{
+	for (uint32_t i = 0; i < s->server_count; i++) {
+		const uint32_t server = s->standby.next++ % s->server_count;
+		struct session_action *a;
+
+		if (!s->servers[server].member || find_is_linked(s, server))
+			continue;
+		a = action_add(s, SESSION_STANDBY);
+		a->server = server;
+		a->until_ns = s->now_ns + 2 * renewal_standby_period_ns(s->return_within_ns);
+		a->request.kind = MESSAGE_FIND_MASTER;
+		a->request.cell = s->config.cell;
+		a->request.cell_id = cell_known(s);
+		return;
+	}
+}
+
+/* A client on a UNIX socket may have no certificate for the other replicas. */
+static bool standby_is_useful(const struct session *s)
+{
+	return crowd_is_there(s) && s->link_state == LINK_LIVE && !s->seeking && !s->closing &&
+	       !s->by_socket;
+}
+
+void standby_tick(struct session *s)
+{
+	struct standby *b = &s->standby;
+
+	b->has_held = b->has_held || session_is_holder(s);
+	if (!standby_is_useful(s) || !b->has_held) {
+		b->at_ns = 0;
+	} else if (b->at_ns == 0) {
+		b->next = (uint32_t)rng_below(&s->rng, s->server_count);
+		/* After a failover, the other clients still need the replicas' time. */
+		standby_schedule(s, STANDBY_AFTER_NS + (b->has_begun ? s->return_within_ns : 0));
+		b->has_begun = true;
+	} else if (s->now_ns >= b->at_ns) {
+		standby_visit(s);
+		standby_schedule(s, 0);
+		b->has_held = session_is_holder(s);
+	}
+}
+
+int64_t standby_next_tick(const struct session *s)
+{
+	return s->standby.at_ns != 0 && standby_is_useful(s) ? s->standby.at_ns : TIME_NEVER;
+}
+
+uint32_t session_standby_servers(const struct session *s)
+{
+	return s->standby.has_begun ? s->server_count : 0;
+}
+
+void session_server_connected(struct session *s, uint32_t server, bool is_connected)
+{
+	CHECK(server < s->server_count);
+	s->servers[server].is_connected = is_connected;
+}
