@@ -194,6 +194,12 @@ struct app_order {
 
 struct sim_visitor;
 
+/* A connection of a fleet's holder to one host: see fleet/fleet.h. */
+struct sim_connection {
+	uint32_t process;
+	int64_t ready_ns, until_ns;
+};
+
 struct sim_app {
 	uint32_t index;
 	uint32_t life;
@@ -208,6 +214,7 @@ struct sim_app {
 	struct app_handle handles[APP_NODES];
 	struct app_op ops[APP_OPS_MAX];
 	struct app_order order;
+	struct sim_connection connections[MEMBERS_MAX];
 	struct sim_visitor *visitor; /* owned; NULL: an ordinary app */
 	struct sim_watcher *watcher; /* owned; NULL: this life watches nothing (watcher.h) */
 	struct sim_cacher *cacher;   /* owned; NULL: this life keeps no copies (cacher.h) */

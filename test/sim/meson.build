@@ -7,6 +7,7 @@ foreach folder, names : {
     'mutant', 'net', 'pipe', 'profile', 'queue', 'restored', 'server', 'snapshot', 'unreached',
     'rollback', 'work', 'world', 'wrong_state'],
   'gray': ['bounds', 'bystander', 'faults', 'neighbour'],
+  'fleet': ['fleet'],
   'capacity': ['apps', 'checks'],
   'claims': ['checks', 'claims'],
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
@@ -103,6 +104,13 @@ endforeach
 foreach mutant : sanitized ? [] : ['430', '431', '432', '433', '434', '435', '436', '437']
   test('sim-gray-bites-' + mutant, sim_mutants_exe, suite: ['sim', 'slow', 'nightly'], timeout: 300,
     args: gray + ['--seeds', '1..400', '--replicas', '3', '--clients', '2', '--mutant', mutant])
+endforeach
+
+foreach profile, seeds : {'fleet': '1..2', 'fleet-restart': '1..1', 'starved': '1..8'}
+  if not sanitized or profile == 'starved'
+    test('sim-' + profile, sim_exe, suite: ['sim', 'slow'], timeout: 600,
+      args: ['--profile', profile, '--seeds', seeds, '--until', '90s'])
+  endif
 endforeach
 
 test('sim-capacity', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..6', '--profile', 'capacity'],

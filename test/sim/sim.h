@@ -58,6 +58,9 @@
 
 /* ---- profiles and options ------------------------------------------------------------------- */
 
+/* The fault that a fleet meets: see fleet/fleet.h. */
+enum sim_fleet { FLEET_NONE, FLEET_FAILOVER, FLEET_RESTART, FLEET_STARVED };
+
 /* Says what can happen in a run. Rates are in parts per million; a mean time of 0 means never. */
 struct sim_profile {
 	const char *name;
@@ -81,6 +84,8 @@ struct sim_profile {
 	uint32_t works_ppm;     /* share of the seeds in which the work of replicas takes time */
 	uint32_t visitors;      /* at most so many; visitors.c */
 	uint32_t visitor_locks; /* that each visitor takes */
+	enum sim_fleet fleet;   /* the visitors are a fleet, and meet this fault */
+	int64_t handshake_ns;   /* what a connection of that fleet costs its replica */
 	uint32_t gateways;      /* gateways.h */
 	uint32_t pending_max;   /* the master's limit of pending calls; 0: drawn from the seed */
 	bool masters_only;      /* each crash hits the master, and no other host */
@@ -195,6 +200,7 @@ enum sim_event_kind {
 	EVENT_BYTES_TO_GATEWAY, /* app `target` */
 	EVENT_BYTES_TO_ZK_CLIENT,
 	EVENT_ZK_CLIENT, /* the client `target` may act */
+	EVENT_FLEET,     /* fleet.h */
 };
 
 struct sim_event {
@@ -299,12 +305,14 @@ struct host {
 	struct slot wrong_slot; /* since that slot */
 	/* Since when it serves although a majority could tell; 0: it does not. */
 	int64_t wrong_serving_ns;
-	bool gives_up; /* its next life begins without its state */
+	int64_t handshakes_until_ns; /* fleet.c: it is busy with handshakes until then */
+	bool gives_up;               /* its next life begins without its state */
 	struct sim_memory memory;
 
 	/* The process; gone after a crash. */
-	struct engine *engine; /* owned */
-	struct paxos *paxos;   /* owned by the engine, as is the cell */
+	int64_t granted_until_ns; /* the end of its extended grants, on its own clock */
+	struct engine *engine;    /* owned */
+	struct paxos *paxos;      /* owned by the engine, as is the cell */
 	struct cell *cell;
 	struct slot applied;      /* as the engine reports it; after a crash, its last report */
 	struct revision revision; /* after the last command that it applied */

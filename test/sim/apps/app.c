@@ -4,6 +4,7 @@
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "claims/claims.h"
+#include "fleet/fleet.h"
 #include "gateways/gateways.h"
 #include "gray/gray.h"
 #include "scenario/scenario.h"
@@ -86,6 +87,7 @@ static void session_changed(struct world *w, struct sim_app *a, const struct ses
 	sim_trace(w, "a%u: session %llu is now in state %d, because of %s", a->index,
 		  (unsigned long long)session_identity(a->session).n, (int)action->state,
 		  error_name(action->reason));
+	sim_fleet_news(w, a, action->state);
 	if (action->state == SESSION_EXPIRED)
 		w->apps->expired++;
 	if (action->state == SESSION_EXPIRED && a->visitor != NULL)
@@ -120,6 +122,15 @@ void sim_app_transport(struct world *w, struct sim_app *a, const struct session_
 		send(w, a, action);
 }
 
+static void standby(struct world *w, struct sim_app *a, const struct session_action *action)
+{
+	sim_fleet_standby(w, a, server_index(a, action->server),
+			  action->until_ns - sim_app_now(w, a));
+	for (uint32_t i = 0; i < session_standby_servers(a->session); i++)
+		session_server_connected(a->session, i,
+					 sim_fleet_is_connected(w, a, server_index(a, i)));
+}
+
 /* Carries out the session's actions, and returns its next tick. */
 static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 {
@@ -137,6 +148,9 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 		case SESSION_DISCONNECT:
 		case SESSION_SEND:
 			sim_app_transport(w, a, action);
+			break;
+		case SESSION_STANDBY:
+			standby(w, a, action);
 			break;
 		case SESSION_DONE:
 			a->answered_ns = w->now_ns;

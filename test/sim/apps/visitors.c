@@ -5,7 +5,7 @@
  *
  * No visitor does anything to lose its session, so none may lose it.
  */
-#include "full.h"
+#include "fleet/fleet.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -34,6 +34,8 @@ uint32_t sim_visitors_draw(struct world *w)
 
 	if (most == 0 || w->scenario != NULL)
 		return 0;
+	if (w->options->profile->fleet != FLEET_NONE)
+		return most;
 	return (uint32_t)rng_between(&w->client_rng, most / VISITORS_MIN_PART, most);
 }
 
@@ -43,7 +45,9 @@ void sim_visitors_start(struct world *w)
 
 	for (uint32_t i = w->options->clients; i < w->apps->count; i++)
 		w->apps->apps[i].visitor = mem_zalloc(sizeof(struct sim_visitor));
-	if (w->apps->count > w->options->clients && last_ns > EXODUS_FROM_NS)
+	if (w->options->profile->fleet != FLEET_NONE)
+		sim_fleet_start(w);
+	else if (w->apps->count > w->options->clients && last_ns > EXODUS_FROM_NS)
 		sim_push(w, &(struct sim_event){.at_ns = rng_between(&w->client_rng, EXODUS_FROM_NS,
 								     last_ns),
 						.kind = EVENT_EXODUS});
@@ -54,6 +58,8 @@ void sim_visitor_begin(struct world *w, struct sim_app *a, struct session_config
 	a->visitor->locks = 0;
 	a->visitor->opened = false;
 	config->lease_ns = rng_between(&w->client_rng, VISITOR_LEASE_MIN_NS, VISITOR_LEASE_MAX_NS);
+	if (w->options->profile->fleet != FLEET_NONE)
+		config->lease_ns = MASTER_LEASE_DEFAULT_NS;
 	config->grace_ns = VISITOR_GRACE_NS;
 }
 

@@ -26,10 +26,42 @@ void sim_memory_delivered(struct host *h, const struct host *receiver,
 		heard_note(&h->memory, m);
 }
 
+/* Returns how much of the granted lease its master can still count on. */
+static int64_t grant_left_ns(struct world *w, const struct paxos_message *m)
+{
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		struct host *master = &w->hosts[i];
+
+		if (replica_equal(master->id, m->ballot.replica) && master->state != HOST_DOWN &&
+		    sim_host_now(master) >= (int64_t)m->sequence)
+			return (int64_t)m->sequence + m->lease_ns - sim_host_now(master);
+	}
+	return 0;
+}
+
+/* A replica that restarts waits for as long as its disk says, which must cover its grants. */
+static void restart_wait_check(struct host *h, const struct paxos_message *m)
+{
+	const int64_t now_ns = sim_host_now(h), stored_ns = h->disk.durable.longest_lease_ns;
+
+	if (m->kind != PAXOS_HEARTBEAT_ACK && m->kind != PAXOS_ACCEPTED)
+		return;
+	if (m->lease_ns > stored_ns && grant_left_ns(h->world, m) > stored_ns + m->lease_ns / 8)
+		sim_fail(h->world, "r%u grants %lld ms, and would wait %lld ms after a restart",
+			 h->id.n, (long long)(m->lease_ns / NS_PER_MS),
+			 (long long)(stored_ns / NS_PER_MS));
+	if (h->world->options->profile->fleet == FLEET_NONE)
+		return;
+	h->granted_until_ns = time_later(h->granted_until_ns, now_ns + m->lease_ns);
+	if (h->granted_until_ns - now_ns > stored_ns + 10 * NS_PER_MS)
+		sim_fail(h->world, "r%u has lowered its restart wait below a grant", h->id.n);
+}
+
 void sim_memory_sent(struct host *h, const struct paxos_message *m)
 {
 	bool accepts = m->kind == PAXOS_ACCEPTED || m->kind == PAXOS_ACCEPT;
 
+	restart_wait_check(h, m);
 	if (!accepts && m->kind != PAXOS_PROMISE && m->kind != PAXOS_HEARTBEAT &&
 	    m->kind != PAXOS_HEARTBEAT_ACK)
 		return;

@@ -201,6 +201,7 @@ void sim_host_crash(struct host *h)
 		sim_pipes_host_gone(h);
 	process_release(h);
 	h->state = HOST_DOWN;
+	h->granted_until_ns = 0;
 	sim_gray_disrupted(w);
 	sim_memory_ended(h);
 	sim_disk_crash(h);

@@ -3,6 +3,7 @@
  * network lags, or not at all after it broke; either end may find out much later. A load balancer
  * may also forget a pipe: then neither end is ever told, though a new one works at once.
  */
+#include "fleet/fleet.h"
 #include "scenario/scenario.h"
 #include "world/unreached.h"
 
@@ -203,6 +204,7 @@ void sim_pipe_to_host(struct world *w, uint32_t app, uint32_t life, uint64_t lin
 	packet->app = app;
 	packet->life = life;
 	p->to_host_at_ns = when_connected(w, app, sim_reached_at(w, p->host, p->to_host_at_ns));
+	p->to_host_at_ns = sim_fleet_connected_at(w, app, p->host, p->to_host_at_ns);
 	sim_push(w, &(struct sim_event){.at_ns = in_order(w, p, &p->to_host_at_ns),
 					.kind = EVENT_PACKET_TO_HOST,
 					.target = p->host,
@@ -277,17 +279,16 @@ void sim_ask(struct world *w, uint32_t app, uint32_t life, uint64_t question, ui
 	     const struct buffer *bytes)
 {
 	struct sim_packet *packet = packet_new(bytes), *late = packet_new(NULL);
+	const int64_t at_ns = sim_reached_at(w, host,
+					     when_connected(w, app, sim_net_arrival(w, app, host)));
 
 	packet->question = question;
 	packet->app = app;
 	packet->life = life;
-	sim_push(w,
-		 &(struct sim_event){.at_ns = sim_reached_at(
-					     w, host,
-					     when_connected(w, app, sim_net_arrival(w, app, host))),
-				     .kind = EVENT_PACKET_TO_HOST,
-				     .target = host,
-				     .payload = packet});
+	sim_push(w, &(struct sim_event){.at_ns = sim_fleet_connected_at(w, app, host, at_ns),
+					.kind = EVENT_PACKET_TO_HOST,
+					.target = host,
+					.payload = packet});
 	late->question = question;
 	late->app = app;
 	late->life = life;

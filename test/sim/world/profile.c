@@ -12,6 +12,10 @@
 	.disk_error_mean_ns = 20 * NS_PER_S, .resign_mean_ns = 12 * NS_PER_S, \
 	.drift_ppm = DRIFT_PPM_DEFAULT, .trims = true, .works_ppm = 300000
 
+#define FLEET \
+	.delay_max_ns = NS_PER_MS, .sync_max_ns = 3 * NS_PER_MS, .drift_ppm = 1000, \
+	.visitor_locks = 1, .full = true
+
 /* Several locks at once, and locks that are deleted. */
 #define SEVERAL .multi_ppm = 150000, .delete_ppm = 30000
 
@@ -188,6 +192,23 @@ static const struct sim_profile profiles[] = {
 		.crash_mean_ns = 10 * NS_PER_S, .pause_mean_ns = 15 * NS_PER_S,
 		.masterless_max_ns = 3 * NS_PER_S, .drift_ppm = 1000, .masters_only = true,
 		.works_ppm = 1000000, .visitors = 3000, .visitor_locks = 10, .full = true,
+	},
+	{
+		/* A failover that would need 12 s of handshakes at the new master. */
+		.name = "fleet",
+		FLEET, .fleet = FLEET_FAILOVER, .visitors = 2000, .works_ppm = 1000000,
+		.handshake_ns = 6 * NS_PER_MS,
+	},
+	{
+		/* All replicas restart, and the handshakes take longer than a lease. */
+		.name = "fleet-restart",
+		FLEET, .fleet = FLEET_RESTART, .visitors = 2000, .works_ppm = 1000000,
+		.handshake_ns = 9 * NS_PER_MS,
+	},
+	{
+		/* The replicas get the processor for a moment, twice a second. */
+		.name = "starved",
+		FLEET, .fleet = FLEET_STARVED, .visitors = 20,
 	},
 	{
 		/* Single links that are dead in one direction or both: the mastership must not move

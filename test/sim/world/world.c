@@ -3,6 +3,7 @@
 #include "apps/watcher.h"
 #include "apps/reaper.h"
 #include "claims/claims.h"
+#include "fleet/fleet.h"
 #include "gateways/gateways.h"
 #include "gray/gray.h"
 #include "members/members.h"
@@ -207,6 +208,9 @@ static void handle(struct world *w, struct sim_event *e)
 	case EVENT_ZK_CLIENT:
 		sim_zk_client_event(w, e);
 		break;
+	case EVENT_FLEET:
+		sim_fleet_event(w, e);
+		break;
 	case EVENT_EXODUS:
 		sim_visitors_leave(w);
 		break;
@@ -317,7 +321,7 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	 * members change. */
 	w->changes = options->profile->power_cut_ppm == 0 && !options->profile->rolls_all_back &&
 		     options->profile->wrong_state_mean_ns == 0 && options->spares > 0 &&
-		     !options->profile->bystander &&
+		     !options->profile->bystander && options->profile->fleet == FLEET_NONE &&
 		     (scenario != NULL || rng_chance(&w->member_rng, CHANGES_PPM) ||
 		      options->profile->replaces);
 	w->host_count = options->replicas + (w->changes ? options->spares : 0);

@@ -1,0 +1,176 @@
+#include "fleet/fleet.h"
+
+/* The holders all start at once, which is not what these runs are about. */
+#define STARTED_NS (8 * NS_PER_S)
+#define FAULT_NS (35 * NS_PER_S)
+#define STARVED_FROM_NS (10 * NS_PER_S)
+#define STARVED_UNTIL_NS (40 * NS_PER_S)
+#define RECOVERED_NS (85 * NS_PER_S)
+#define SAMPLE_EVERY_NS (700 * NS_PER_MS)
+/* The transport closes a connection without calls after this time. */
+#define IDLE_NS (10 * NS_PER_S)
+
+enum step { STEP_SAMPLE, STEP_FAULT, STEP_STARVE, STEP_RECOVERED };
+
+static void plan(struct world *w, enum step step, uint32_t host, int64_t at_ns)
+{
+	sim_push(w, &(struct sim_event){
+			    .at_ns = at_ns, .kind = EVENT_FLEET, .target = host, .number = step});
+}
+
+static int64_t fault_at_ns(const struct world *w)
+{
+	return w->options->profile->fleet == FLEET_STARVED ? STARVED_FROM_NS : FAULT_NS;
+}
+
+void sim_fleet_start(struct world *w)
+{
+	plan(w, STEP_SAMPLE, 0, STARTED_NS);
+	plan(w, STEP_FAULT, 0, fault_at_ns(w) + rng_between(&w->fault_rng, 0, 2 * NS_PER_S));
+}
+
+/* ---- connections ---------------------------------------------------------------------------- */
+
+bool sim_fleet_is_connected(const struct world *w, const struct sim_app *a, uint32_t host)
+{
+	const struct sim_connection *c = &a->connections[host];
+
+	return w->hosts[host].state != HOST_DOWN && c->process == w->hosts[host].process &&
+	       w->now_ns < c->until_ns;
+}
+
+int64_t sim_fleet_connected_at(struct world *w, uint32_t app, uint32_t host, int64_t at_ns)
+{
+	struct host *h = &w->hosts[host];
+	struct sim_connection *c;
+
+	if (w->options->profile->handshake_ns == 0 || h->state == HOST_DOWN)
+		return at_ns;
+	c = &w->apps->apps[app].connections[host];
+	if (!sim_fleet_is_connected(w, &w->apps->apps[app], host)) {
+		h->handshakes_until_ns = time_later(h->handshakes_until_ns, w->now_ns);
+		if (w->now_ns >= STARTED_NS)
+			h->handshakes_until_ns += w->options->profile->handshake_ns;
+		*c = (struct sim_connection){h->process, h->handshakes_until_ns, 0};
+	}
+	at_ns = time_later(at_ns, c->ready_ns);
+	c->until_ns = time_later(c->until_ns, at_ns + IDLE_NS);
+	return at_ns;
+}
+
+void sim_fleet_standby(struct world *w, struct sim_app *a, uint32_t host, int64_t for_ns)
+{
+	struct sim_connection *c = &a->connections[host];
+
+	if (w->options->profile->handshake_ns == 0 || w->hosts[host].state == HOST_DOWN)
+		return;
+	(void)sim_fleet_connected_at(w, a->index, host, w->now_ns);
+	c->until_ns = time_later(c->until_ns, w->now_ns + for_ns);
+}
+
+/* ---- faults --------------------------------------------------------------------------------- */
+
+static void pause_for(struct world *w, struct host *h, int64_t duration_ns)
+{
+	h->state = HOST_PAUSED;
+	sim_push(w, &(struct sim_event){.at_ns = w->now_ns + duration_ns,
+					.kind = EVENT_RESUME,
+					.target = h->index,
+					.process = h->process});
+}
+
+static void restart(struct world *w, struct host *h)
+{
+	sim_host_crash(h);
+	sim_push(w, &(struct sim_event){.at_ns = w->now_ns + NS_PER_S,
+					.kind = EVENT_START,
+					.target = h->index,
+					.process = h->process});
+}
+
+static void starve(struct world *w, struct host *h)
+{
+	const int64_t waits_ns = rng_between(&w->fault_rng, 400 * NS_PER_MS, 600 * NS_PER_MS);
+
+	if (w->now_ns >= STARVED_UNTIL_NS || h->state != HOST_UP)
+		return;
+	pause_for(w, h, waits_ns);
+	plan(w, STEP_STARVE, h->index, w->now_ns + waits_ns + 100 * NS_PER_MS);
+}
+
+static void fault(struct world *w)
+{
+	const enum sim_fleet kind = w->options->profile->fleet;
+
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		struct host *h = &w->hosts[i];
+
+		if (h->state != HOST_UP || (kind == FLEET_FAILOVER && !sim_host_serves(h)))
+			continue;
+		if (kind == FLEET_STARVED)
+			plan(w, STEP_STARVE, i,
+			     w->now_ns + rng_between(&w->fault_rng, 0, NS_PER_S));
+		else if (kind == FLEET_FAILOVER && rng_chance(&w->fault_rng, 500000))
+			pause_for(w, h, 20 * NS_PER_S);
+		else
+			restart(w, h);
+	}
+	if (kind == FLEET_STARVED)
+		plan(w, STEP_RECOVERED, 0, RECOVERED_NS);
+}
+
+/* ---- checks --------------------------------------------------------------------------------- */
+
+static void check_leases(struct world *w)
+{
+	for (uint32_t i = w->options->clients; i < w->apps->count && !w->failed; i++) {
+		const struct sim_app *a = &w->apps->apps[i];
+		const int64_t left_ns = session_lease_end(a->session) - sim_app_now(w, a);
+
+		if (left_ns < MASTER_LEASE_DEFAULT_NS / 4 * 3)
+			sim_fail(w, "a%u holds a lock with only %lld ms of its lease left", i,
+				 (long long)(left_ns / NS_PER_MS));
+	}
+	if (w->now_ns + SAMPLE_EVERY_NS < fault_at_ns(w))
+		plan(w, STEP_SAMPLE, 0, w->now_ns + SAMPLE_EVERY_NS);
+}
+
+static void check_recovered(struct world *w)
+{
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		const struct host *h = &w->hosts[i];
+
+		if (sim_host_serves(h) && paxos_lease_ns(h->paxos) > w->distance.lease_ns)
+			sim_fail(w, "r%u still has a lease of %lld ms", h->id.n,
+				 (long long)(paxos_lease_ns(h->paxos) / NS_PER_MS));
+	}
+}
+
+void sim_fleet_news(struct world *w, const struct sim_app *a, enum session_state state)
+{
+	const enum sim_fleet kind = w->options->profile->fleet;
+
+	if (state == SESSION_JEOPARDY && a->visitor != NULL &&
+	    (kind == FLEET_FAILOVER || kind == FLEET_STARVED))
+		sim_fail(w, "a%u: the lease of a healthy holder runs out", a->index);
+}
+
+void sim_fleet_event(struct world *w, const struct sim_event *e)
+{
+	if (w->calm && e->number != STEP_RECOVERED)
+		return;
+	switch ((enum step)e->number) {
+	case STEP_SAMPLE:
+		check_leases(w);
+		break;
+	case STEP_FAULT:
+		fault(w);
+		break;
+	case STEP_STARVE:
+		starve(w, &w->hosts[e->target]);
+		break;
+	case STEP_RECOVERED:
+		check_recovered(w);
+		break;
+	}
+}

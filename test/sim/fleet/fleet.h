@@ -1,0 +1,28 @@
+/*
+ * fleet: lock holders with default settings, each a process with its own connections, meet one
+ * scripted fault. They are visitors (apps/visitors.c), so none of them may lose its session.
+ *
+ * Each new connection costs its replica a handshake, and a replica does one at a time. KeepAlives
+ * cost the time that world/work.c charges for any request. The checks:
+ *
+ *   - Until the fault, every holder has three quarters of its lease left at all times.
+ *   - FLEET_FAILOVER, FLEET_STARVED: no holder's lease runs out at the client.
+ *   - FLEET_STARVED: the master's lease returns to its configured length afterwards.
+ *
+ * Runs need --until 90s.
+ */
+#ifndef CHUBBY_SIM_FLEET_H
+#define CHUBBY_SIM_FLEET_H
+
+#include "full.h"
+
+void sim_fleet_start(struct world *w);
+void sim_fleet_event(struct world *w, const struct sim_event *e);
+/* Takes a change of a holder's state. */
+void sim_fleet_news(struct world *w, const struct sim_app *a, enum session_state state);
+/* Returns when a message that would arrive at `at_ns` does so, after its handshake. */
+int64_t sim_fleet_connected_at(struct world *w, uint32_t app, uint32_t host, int64_t at_ns);
+void sim_fleet_standby(struct world *w, struct sim_app *a, uint32_t host, int64_t for_ns);
+bool sim_fleet_is_connected(const struct world *w, const struct sim_app *a, uint32_t host);
+
+#endif
