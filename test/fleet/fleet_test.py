@@ -1,0 +1,130 @@
+"""Holders that are separate processes keep their locks through failovers and outages.
+
+test/bench/fleet runs the same events with thousands of holders.
+"""
+import contextlib
+import os
+import signal
+import subprocess
+import time
+
+from fleet.events import LEASE_S, outlast_leases
+from fleet.holders import Fleet
+from lib import cases, steady
+from lib import cell as cells
+from lib.cases import case
+from lib.cell import wait_for
+
+HOLDERS = 130  # The master asks for standby connections from 101 sessions on.
+OUTAGE_S = 8
+
+cases.side_by_side(3)
+
+
+def new_cell(replicas=3, **more):
+    return cells.Cell(replicas, lease_ms=cells.DEFAULTS, by_hand=True, **more)
+
+
+def handshakes(c, machines):
+    return sum(c.metrics(i)["tls_handshakes_total"] for i in machines)
+
+
+def assert_kept(holders):
+    seen = holders.seen()
+    assert not seen["lapsed"] and not seen["expired"], seen
+
+
+@case
+def failover_without_handshakes():
+    """holders are connected to every replica, so a failover needs no new connection, and a
+    planned stop waits until they are connected to a restarted replica again"""
+    with new_cell(tls=True) as c:
+        holders = Fleet(c).start(HOLDERS)
+        for i in c.first_machines():
+            wait_for("standby connections", lambda: c.metrics(i)["tls_connections"] >= HOLDERS)
+        old = c.wait_master()
+        others = [i for i in c.first_machines() if i != old]
+        before = handshakes(c, others)
+        c.kill(old)
+        outlast_leases()
+        assert_kept(holders)
+        opened = handshakes(c, others) - before
+        assert opened <= HOLDERS // 10, f"{opened} handshakes"
+        began = time.monotonic()
+        c.start(old)
+        follower = next(i for i in others if i != c.wait_whole())
+        c.chubby("member", "can-stop", "--wait", str(follower))
+        assert time.monotonic() - began >= 5, "can-stop left the clients no time"
+        wait_for("standby connections", lambda: c.metrics(old)["tls_connections"] >= HOLDERS)
+
+
+@case
+def outage():
+    """no holder is told to stop while the whole cell stands still for 8 s"""
+    with new_cell() as c, steady.unless_stalled() as expect:
+        holders, commands = Fleet(c).start(10), []
+        for number in range(8):
+            commands.append(c.hold_lock(f"/ls/local/job-{number}"))
+            time.sleep(0.3)  # Their renewals fall into different phases.
+        for i in c.first_machines():
+            c.pause(i)
+        time.sleep(OUTAGE_S)
+        for i in c.first_machines():
+            c.resume(i)
+        time.sleep(LEASE_S - OUTAGE_S)  # A lease from before the outage has run out by then.
+        expect(not holders.seen()["lapsed"] and all(p.poll() is None for p in commands),
+               f"holders had to stop: {holders.seen()}")
+
+
+@case
+def frozen_holder():
+    """without a lock-delay, a frozen holder is replaced within 15 s"""
+    with new_cell() as c:
+        holder = c.hold_lock("/ls/local/job", "--lock-delay", "0")
+        os.kill(holder.pid, signal.SIGSTOP)
+        began = time.monotonic()
+        c.chubby("lock", "/ls/local/job", "--", "true")
+        took_s = time.monotonic() - began
+        assert took_s >= 9, cases.violated(f"the lock moved after {took_s:.1f} s")
+        cases.within(15, took_s, "the takeover")
+
+
+@case
+def starved():
+    """replicas that run for 0.1 s out of 0.6 s extend the master's lease, and holders keep their
+    locks"""
+    with new_cell() as c:
+        holders = Fleet(c).start(5)
+        for i in c.first_machines():
+            c.pause(i)
+        until = time.monotonic() + LEASE_S + 2
+        while time.monotonic() < until:
+            for i in c.first_machines():
+                c.resume(i)
+                time.sleep(0.1)
+                c.pause(i)
+                time.sleep(0.1)
+        for i in c.first_machines():
+            c.resume(i)
+        assert_kept(holders)
+        master = c.wait_master()
+        assert c.status()["master"]["lease_ms"] > 400
+        assert "lease extended to" in c.chubby("status").stdout
+        assert "chubby_current_lease_seconds" in c.page(master, "/metrics")
+
+
+@case
+def lock_delay_continues():
+    """a lock-delay ends although the master changes more often than it lasts"""
+    with new_cell() as c:
+        dead = c.hold_lock("/ls/local/job", "--lease", "2", "--lock-delay", "6")
+        os.kill(dead.pid, signal.SIGSTOP)
+        began = time.monotonic()
+        waiter = subprocess.Popen([cells.CHUBBY, "lock", "/ls/local/job", "--", "true"], env=c.env)
+        while waiter.poll() is None:
+            assert time.monotonic() - began < 2 * cases.HANG_S, "the lock-delay does not end"
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                waiter.wait(3)
+            c.fail_over()
+        assert waiter.returncode == 0
+        assert time.monotonic() - began >= 6, cases.violated("the lock-delay was cut short")

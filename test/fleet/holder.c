@@ -1,0 +1,41 @@
+/*
+ * holder PATH: holds that lock with default settings until it is killed. It prints "held",
+ * then "lapsed" if its lease ever runs out, and "expired" if it loses its session.
+ */
+#include <chubby.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <unistd.h>
+
+static void on_session(void *context, enum chubby_session_event event, enum chubby_code code)
+{
+	bool *has_lapsed = context;
+
+	if (event == CHUBBY_SESSION_JEOPARDY && !*has_lapsed)
+		dprintf(STDOUT_FILENO, "lapsed\n");
+	if (event == CHUBBY_SESSION_EXPIRED_EVENT)
+		dprintf(STDOUT_FILENO, "expired\n");
+	*has_lapsed = *has_lapsed || event == CHUBBY_SESSION_JEOPARDY;
+}
+
+int main(int argc, char **argv)
+{
+	static bool has_lapsed;
+	struct chubby_options options = chubby_options_default();
+	struct chubby_error error;
+	struct chubby_lock *lock;
+	struct chubby *cell;
+
+	if (argc != 2)
+		return 64;
+	options.on_session = on_session;
+	options.context = &has_lapsed;
+	if (chubby_connect(&options, &cell, &error) != CHUBBY_OK ||
+	    chubby_lock(cell, argv[1], NULL, &lock, &error) != CHUBBY_OK) {
+		dprintf(STDOUT_FILENO, "failed %s\n", error.message);
+		return 1;
+	}
+	dprintf(STDOUT_FILENO, "held\n");
+	for (;;)
+		pause();
+}
