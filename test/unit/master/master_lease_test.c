@@ -247,7 +247,8 @@ static void leases_stretch_under_load(void **state)
 }
 
 #define CROWD 200
-/* The others are due back within a second and a bit. */
+/* Without a backlog, sessions that hold nothing are back after a little more than ten seconds. */
+#define FIRST_LATE_NS (11 * NS_PER_S)
 #define LATE_NS (2 * NS_PER_S)
 
 static void crowd_begin(struct world *w, struct session_id ret_sessions[CROWD])
@@ -263,8 +264,8 @@ static void crowd_begin(struct world *w, struct session_id ret_sessions[CROWD])
 /* Lets one session after the other return late, for so long. */
 static void crowd_returns(struct world *w, const struct session_id *sessions, int64_t for_ns)
 {
-	for (uint32_t i = 1; i <= for_ns / LATE_NS; i++) {
-		world_pass(w, LATE_NS);
+	for (uint32_t i = 1; FIRST_LATE_NS + (i - 1) * LATE_NS <= for_ns; i++) {
+		world_pass(w, i == 1 ? FIRST_LATE_NS : LATE_NS);
 		assert_non_null(world_answer(w, world_keep_alive(w, 1 + i, sessions[i])));
 		w->answer_count = 0;
 	}
@@ -283,7 +284,7 @@ static void many_have_time_to_return(void **state)
 	crowd_begin(&w, sessions);
 	quick = world_call(&w, CROWD + 1, &brief)->create_session.session;
 	world_fail_over(&w);
-	crowd_returns(&w, sessions, 20 * NS_PER_S);
+	crowd_returns(&w, sessions, 21 * NS_PER_S);
 	assert_null(cell_session(w.cell, quick));
 	world_pass(&w, 4 * NS_PER_S);
 	assert_non_null(cell_session(w.cell, sessions[0]));
@@ -301,9 +302,33 @@ static void time_to_return_is_capped(void **state)
 	(void)state;
 	crowd_begin(&w, sessions);
 	world_fail_over(&w);
-	crowd_returns(&w, sessions, MASTER_LEASE_DEFAULT_NS + MASTER_RETURN_MAX_NS - LATE_NS);
+	crowd_returns(&w, sessions, MASTER_LEASE_DEFAULT_NS + MASTER_RETURN_MAX_NS - NS_PER_S);
 	assert_non_null(cell_session(w.cell, sessions[0]));
-	world_pass(&w, LATE_NS + NS_PER_S);
+	world_pass(&w, LATE_NS);
+	assert_null(cell_session(w.cell, sessions[0]));
+	world_free(&w);
+}
+
+/* Property: idle sessions with long leases notice a silent master late. That is no backlog, so they
+ * do not keep the session of a dead client alive. */
+static void long_leases_are_no_backlog(void **state)
+{
+	struct session_id sessions[CROWD], idle[8];
+	struct world w;
+
+	(void)state;
+	crowd_begin(&w, sessions);
+	for (uint32_t i = 0; i < 8; i++) {
+		struct request r = {.kind = MESSAGE_CREATE_SESSION,
+				    .create_session = {.lease_ns = 50 * NS_PER_S}};
+
+		idle[i] = world_call(&w, CROWD + 1 + i, &r)->create_session.session;
+	}
+	world_fail_over(&w);
+	for (uint32_t i = 0; i < 8; i++) {
+		world_pass(&w, 1600 * NS_PER_MS);
+		assert_non_null(world_answer(&w, world_keep_alive(&w, CROWD + 1 + i, idle[i])));
+	}
 	assert_null(cell_session(w.cell, sessions[0]));
 	world_free(&w);
 }
@@ -442,6 +467,7 @@ int main(void)
 		cmocka_unit_test(leases_stretch_under_load),
 		cmocka_unit_test(many_have_time_to_return),
 		cmocka_unit_test(time_to_return_is_capped),
+		cmocka_unit_test(long_leases_are_no_backlog),
 		cmocka_unit_test(time_to_return_is_not_promised),
 		cmocka_unit_test(idle_session_ends),
 		cmocka_unit_test(idle_end_is_not_overtaken),
