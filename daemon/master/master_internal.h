@@ -122,6 +122,7 @@ struct reachability {
 	int64_t searched_ns;        /* as another replica: when a client asked for the master */
 	int64_t began_ns, ended_ns; /* beginning and end of the mastership */
 	int64_t tested_ns;          /* when the master last tested its clients */
+	int64_t polls_due_ns;       /* until then, a client that polls is not late */
 	/* When it asked them, if no answer has come yet; 0: none is expected. */
 	int64_t asked_ns;
 };

@@ -102,6 +102,10 @@ bool master_misses_referred(struct master *m, const struct moment *at, int64_t r
 	if (!referrals_fail(&m->referrals, at->now_ns, round_trip_ns) ||
 	    at->now_ns < master_stays_until(m, at->now_ns))
 		return false;
+	/* A client that polls leaves no KeepAlive to answer, so it cannot be tested early. The
+	 * referrals may only be the tests of its standby connections. */
+	if (at->now_ns < m->reachability.polls_due_ns)
+		return false;
 	/* A test from before these referrals says nothing about them. */
 	if (m->reachability.asked_ns < m->referrals.first_ns)
 		m->reachability.asked_ns = 0;

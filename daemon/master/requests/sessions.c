@@ -96,6 +96,9 @@ void keepalive_request(struct master *m, struct inbound *in)
 	if (in->stream.n != 0)
 		lease_bind_stream(m, l, in->stream);
 	l->keepalive = call_hold(m, in, CALL_HELD);
+	if (l->polls && in->r->keep_alive.immediate)
+		m->reachability.polls_due_ns = time_later(m->reachability.polls_due_ns,
+							  in->at->now_ns + l->granted_ns / 4);
 	l->polls = in->r->keep_alive.immediate;
 	silent_remove(&m->sessions, l);
 	/* If the end of the session is on its way into the log, that will answer the KeepAlive. If

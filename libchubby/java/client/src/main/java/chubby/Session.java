@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
@@ -253,8 +254,12 @@ final class Session extends Recoverable {
             wake();
         }
         troubles.clear();
-        schedule(sentMs + renewalIntervalMs(Math.min(leaseMs, lastsMs)) - Deadline.nowMs(),
-                this::keepAlive);
+        long intervalMs = renewalIntervalMs(Math.min(leaseMs, lastsMs));
+        if (!isReady && isInCrowd()) {
+            // A crowd that has returned to a new master together must not renew in lockstep.
+            intervalMs = ThreadLocalRandom.current().nextLong(intervalMs + 1);
+        }
+        schedule(sentMs + intervalMs - Deadline.nowMs(), this::keepAlive);
         if (!isReady) {
             isReady = true;
             calls.sendAll();
