@@ -19,6 +19,8 @@
 #define ENDING_MAX_NS (50 * NS_PER_MS)
 /* Longest rest. Ends that took longer to decide were under way between distant replicas. */
 #define REST_MAX_NS (250 * NS_PER_MS)
+/* A KeepAlive that found the master without its lease is answered this long after it is back. */
+#define REGAINED_NS (10 * NS_PER_MS)
 
 int64_t session_clock_at(const struct master *m, const struct moment *at)
 {
@@ -355,6 +357,12 @@ void keepalive_answer(struct master *m, const struct moment *at, struct lease *l
 		return; /* answered when the session has ended */
 	}
 	lease_extend(m, at, l);
+	/* A master that was paused either regains its lease in a moment, or steps down. A refusal
+	 * now would make all its clients reconnect. The session clock runs only under the lease. */
+	if (at->now_ns >= at->lease_until_ns) {
+		timers_set(&m->timers, &l->answer, m->session_now_ns + REGAINED_NS);
+		return;
+	}
 	r.keep_alive.held_ns = at->now_ns - c->received_ns;
 	r.keep_alive.left_ns = l->deadline_ns - m->session_now_ns;
 	r.keep_alive.failed_over = !l->got_all_pushes;
