@@ -7,7 +7,7 @@
  *
  *   - The timescale grows when a quorum answers too late, when the lease lapses, and when a
  *     candidacy fails.
- *   - The master halves it after a period in which half of the lease would have been enough.
+ *   - After ten seconds without growth, the master lowers it to what that period has needed.
  *   - Followers adopt the master's timescale, so a successor inherits it.
  *
  * Only availability depends on the timescale. lease.c makes any lease length safe.
@@ -62,35 +62,33 @@ void timescale_double(struct paxos *p)
 	timescale_begin_period(&p->timescale, p->now_ns);
 }
 
-static void timescale_reach(struct paxos *p, int64_t lease_ns)
+void timescale_adopt(struct paxos *p, int64_t lease_ns)
 {
+	p->timescale.doublings = 0;
 	while (paxos_lease_ns(p) < time_earlier(lease_ns, timescale_longest_lease_ns(&p->config)))
 		timescale_double(p);
 }
 
-void timescale_adopt(struct paxos *p, int64_t lease_ns)
-{
-	p->timescale.doublings = 0;
-	timescale_reach(p, lease_ns);
-}
-
+/* One pause delays many answers, and must count only once. */
 void timescale_answered(struct paxos *p, int64_t waited_ns)
 {
-	if (waited_ns > paxos_lease_ns(p))
-		timescale_reach(p, 2 * time_earlier(waited_ns, LEASE_MAX_NS));
-	else
-		p->timescale.slowest_ns = time_later(p->timescale.slowest_ns, waited_ns);
+	struct timescale *t = &p->timescale;
+
+	if (waited_ns <= paxos_lease_ns(p))
+		t->slowest_ns = time_later(t->slowest_ns, waited_ns);
+	else if (p->now_ns - t->period_ns >= paxos_lease_ns(p))
+		timescale_double(p);
 }
 
 void timescale_decay(struct paxos *p)
 {
 	struct timescale *t = &p->timescale;
+	/* The shorter lease must still have room for one late heartbeat. */
+	const int64_t needed_ns = time_earlier(t->slowest_ns + p->config.heartbeat_ns,
+					       paxos_lease_ns(p));
 
 	if (t->doublings == 0 || p->now_ns - t->period_ns < DECAY_EVERY_NS)
 		return;
-	t->doublings--;
-	/* The shorter lease must still have room for one late heartbeat. */
-	if (t->slowest_ns + p->config.heartbeat_ns > paxos_lease_ns(p))
-		t->doublings++;
+	timescale_adopt(p, needed_ns);
 	timescale_begin_period(t, p->now_ns);
 }

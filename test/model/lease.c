@@ -92,7 +92,7 @@ static void master_sends(struct state s)
 
 static void follow_wish(struct state *s, int wanted)
 {
-	const int bound = larger(s->grant, inherits ? s->restart_bar : 0);
+	const int8_t bound = larger(s->grant, inherits ? s->restart_bar : 0);
 
 	if (wanted > s->wait || (wanted < s->wait && (bound <= wanted || !expired)))
 		s->wait = (int8_t)wanted;
