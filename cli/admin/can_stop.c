@@ -18,6 +18,7 @@
 struct question {
 	const struct replica_id *replicas;
 	uint32_t count;
+	bool waits;
 	uint64_t goal_slot;
 	int64_t settle_until_ns; /* clients get at most this long to connect */
 	int64_t goal_ns;         /* when the goal was set; 0: never */
@@ -139,8 +140,8 @@ static void await_clients(const struct question *q, struct verdict *v)
 		v->error = ERROR_BUSY;
 		(void)snprintf(v->reason, sizeof(v->reason),
 			       "clients are still connecting to replica %u, which can take up to a "
-			       "minute; use --wait",
-			       s->id.n);
+			       "minute%s",
+			       s->id.n, q->waits ? "" : "; use --wait");
 	}
 }
 
@@ -250,6 +251,7 @@ int can_stop(const struct cli *c, struct chubby_operator *o, const struct replic
 	const int64_t timeout_ns = !waits && limit_ns > 0 ? limit_ns : SERVER_TIMEOUT_NS;
 	struct question q = {.replicas = replicas,
 			     .count = count,
+			     .waits = waits,
 			     .settle_until_ns = clock_now_ns() + RENEWAL_SETTLE_MAX_NS};
 	char said[REASON_BYTES] = "";
 

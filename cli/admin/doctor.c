@@ -377,7 +377,8 @@ static void look_at_loop(const struct diagnosis *p, const struct asked *a, struc
 		     "replica %" PRIu32 " was late by %" PRId64
 		     " ms or more in hearing the others, in the last minute; a master that is "
 		     "late by %" PRId64 " ms is replaced",
-		     a->reply.status.replica.n, turn_ms, lease_ms);
+		     a->reply.status.replica.n, turn_ms,
+		     time_later(lease_ms, a->reply.status.current_lease_ns / NS_PER_MS));
 }
 
 static void look_at_files(const struct diagnosis *p, const struct asked *a, struct findings *f)

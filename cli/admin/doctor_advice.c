@@ -57,6 +57,8 @@ const char *doctor_advice(const struct wire_replica_status *s, bool majority)
 			    : has_words(s->trouble, advices[i].words))
 			return advices[i].advice;
 	}
+	if (s->stopping && has_words(s->trouble, "clients are connecting"))
+		return "no action is needed: it stops by itself within a minute";
 	if (s->stopping)
 		return "repair the other replicas, and it stops by itself: see \"Stop a replica "
 		       "safely\" in docs/operations.md";

@@ -659,7 +659,7 @@ const struct command command_member = {
 		   "  replace REPLICA CLIENTS PEERS replace a replica with a new machine\n"
 		   "  replace REPLICA               readmit a machine that has a new disk\n"
 		   "  address REPLICA CLIENTS PEERS change a replica's addresses\n"
-		   "  can-stop REPLICA…             exit with 0 if a quorum would remain\n"
+		   "  can-stop REPLICA…             exit with 0 if stopping them is safe\n"
 		   "\n"
 		   "CLIENTS and PEERS are the HOST:PORT addresses that clients and other\n"
 		   "replicas connect to. With `address`, \"-\" leaves an address unchanged. A\n"

@@ -50,7 +50,7 @@ static const char run_text[] =
 	"  --tls DIR              use TLS on the client port; DIR contains tls.crt, tls.key and\n"
 	"                         ca.crt (the CAs trusted for client certificates)\n"
 	"  --tls-peer DIR         use TLS on the peer port; requires a separate CA\n"
-	"  --lease-ms N           master lease, 100 to 10000; determines failover time (400)\n"
+	"  --lease-ms N           least master lease, 100 to 10000; sets failover time (400)\n"
 	"  --heartbeat-ms N       lease renewal interval, at most a third of the lease (100)\n"
 	"  --drift-ppm N          maximum clock drift, in parts per million (10000)\n"
 	"  --keep-slots N         log entries retained for lagging replicas (500000)\n"

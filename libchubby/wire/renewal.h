@@ -39,4 +39,15 @@ static inline int64_t renewal_standby_period_ns(int64_t return_within_ns)
 			  RENEWAL_STANDBY_MIN_NS);
 }
 
+/* Returns how long after a replica's start the holders have connected to it again. If it was the
+ * master, they first return to its successor, and pause before they begin a period. */
+static inline int64_t renewal_settle_ns(int64_t return_within_ns)
+{
+	const int64_t period_ns = renewal_standby_period_ns(return_within_ns);
+
+	return period_ns == 0 ? 0
+			      : time_earlier(period_ns + 2 * (return_within_ns + NS_PER_S),
+					     RENEWAL_SETTLE_MAX_NS);
+}
+
 #endif

@@ -28,10 +28,8 @@ int64_t return_within_ns(const struct master *m)
 bool master_clients_settle(const struct master *m, int64_t now_ns)
 {
 	const int64_t within_ns = return_within_ns(m);
-	const int64_t period_ns = time_earlier(renewal_standby_period_ns(within_ns),
-					       RENEWAL_SETTLE_MAX_NS);
 
-	if (now_ns - m->config.started_ns < period_ns)
+	if (now_ns - m->config.started_ns < renewal_settle_ns(within_ns))
 		return true;
 	return m->serving && within_ns > 0 &&
 	       m->session_now_ns < time_later(m->takeover.began_ns + within_ns + MASTER_SILENT_NS,
