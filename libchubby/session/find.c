@@ -182,6 +182,16 @@ void find_end(struct session *s)
 	}
 }
 
+/* A standby connection may have died silently. That must show while the lease still has time for a
+ * new connection. */
+static int64_t question_hold_ns(const struct session *s, const struct server *v)
+{
+	const int64_t left_ns = s->lease_end_ns - s->now_ns;
+
+	return v->is_connected && left_ns > 0 ? time_earlier(SESSION_QUESTION_HOLD_NS, left_ns / 6)
+					      : SESSION_QUESTION_HOLD_NS;
+}
+
 void find_tick(struct session *s)
 {
 	survey_tick(s);
@@ -205,7 +215,8 @@ void find_tick(struct session *s)
 		a->request.cell_id = s->id.n != 0 || s->wanted.known ? cell_known(s) : BYTES_NONE;
 		a->request.find_master.lost = s->epoch;
 		/* When connecting is given up, the client must know which servers answered. */
-		a->request.find_master.wait_ns = SESSION_QUESTION_HOLD_NS;
+		a->request.find_master.wait_ns = question_hold_ns(s, v);
+		v->asked_by_standby = v->is_connected;
 		if (s->state == SESSION_CONNECTING &&
 		    s->connect_until_ns - s->now_ns < 2 * SESSION_QUESTION_HOLD_NS)
 			a->request.find_master.wait_ns = s->connect_until_ns > s->now_ns
@@ -341,7 +352,9 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 			return;
 		}
 		v->ask_at_ns = retry_ns(s, v);
-		if (!answered || other || !crowd_is_there(s))
+		if (!answered && v->asked_by_standby && r->error == ERROR_DEADLINE_EXCEEDED)
+			v->ask_at_ns = now_ns; /* over a new connection */
+		else if (!answered || other || !crowd_is_there(s))
 			ask_another(s);
 		find_tick(s);
 		return;

@@ -152,6 +152,7 @@ struct server {
 	bool member;            /* the last answer of that cell named it */
 	bool foreign;           /* in this search it said that it belongs to another cell */
 	bool is_connected;      /* see session_server_connected() */
+	bool asked_by_standby;  /* it was connected when the question was asked */
 	uint32_t places;        /* addresses of its name; 0: not known */
 };
 
@@ -178,7 +179,8 @@ struct link_probe {
 };
 
 struct standby {
-	int64_t at_ns; /* when the next replica is visited; 0: not planned */
+	int64_t at_ns;    /* when the next replica is visited; 0: not planned */
+	int64_t pause_ns; /* before the first visit after an interruption */
 	uint32_t next;
 	bool has_held; /* since the last visit */
 	bool has_begun;

@@ -36,7 +36,8 @@ static void standby_schedule(struct session *s, int64_t least_ns)
 	s->standby.at_ns = s->now_ns + least_ns + rng_between(&s->rng, step_ns / 2, step_ns);
 }
 
-/* Asks the driver to keep a connection to the next member, for two rounds. */
+/* Asks the driver to keep a connection to the next member. That lasts for three rounds, because a
+ * failover interrupts one round, and the next begins after a pause. */
 static void standby_visit(struct session *s)
 {
 	for (uint32_t i = 0; i < s->server_count; i++) {
@@ -47,7 +48,7 @@ static void standby_visit(struct session *s)
 			continue;
 		a = action_add(s, SESSION_STANDBY);
 		a->server = server;
-		a->until_ns = s->now_ns + 2 * renewal_standby_period_ns(s->return_within_ns);
+		a->until_ns = s->now_ns + 3 * renewal_standby_period_ns(s->return_within_ns);
 		a->request.kind = MESSAGE_FIND_MASTER;
 		a->request.cell = s->config.cell;
 		a->request.cell_id = cell_known(s);
@@ -69,12 +70,17 @@ void standby_tick(struct session *s)
 	b->has_held = b->has_held || session_is_holder(s);
 	if (!standby_is_useful(s) || !b->has_held) {
 		b->at_ns = 0;
+		/* After a failover, the other clients still need the replicas' time, and more of it
+		 * if this one has missed its lease. */
+		if (s->state == SESSION_JEOPARDY)
+			b->pause_ns = renewal_standby_period_ns(s->return_within_ns);
 	} else if (b->at_ns == 0) {
 		b->next = (uint32_t)rng_below(&s->rng, s->server_count);
-		/* After a failover, the other clients still need the replicas' time. */
-		standby_schedule(s, STANDBY_AFTER_NS + (b->has_begun ? s->return_within_ns : 0));
+		standby_schedule(s, STANDBY_AFTER_NS + b->pause_ns);
 		b->has_begun = true;
+		b->pause_ns = s->return_within_ns;
 	} else if (s->now_ns >= b->at_ns) {
+		b->pause_ns = s->return_within_ns;
 		standby_visit(s);
 		standby_schedule(s, 0);
 		b->has_held = session_is_holder(s);

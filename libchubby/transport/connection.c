@@ -28,8 +28,6 @@
 /* Time without calls after which a connection is closed. Load balancers forget idle connections,
  * some of them after a minute. */
 #define REST_NS (10 * NS_PER_S)
-/* A standby connection is tested after this long without a message from its server. */
-#define STANDBY_TEST_NS (30 * NS_PER_S)
 #define FAILED_NS (100 * NS_PER_MS)
 /* Longest wait for the first word of a server. When a master has failed, all its clients connect
  * to the next one at the same time, and it does one handshake after the other. A client that
@@ -218,20 +216,6 @@ bool transport_is_connected(const struct transport_user *u, const char *address)
 			return true;
 	}
 	return false;
-}
-
-void transport_standby(struct transport_user *u, const char *address, const struct request *r,
-		       int64_t until_ns)
-{
-	struct connection *c = connection_to(u, address, 0, false);
-
-	c->kept_until_ns = time_later(c->kept_until_ns, until_ns);
-	if (c->failed || c->questions != NULL)
-		return;
-	if (c->heard_ns == 0 || clock_now_ns() - c->heard_ns >= STANDBY_TEST_NS)
-		CHECK(transport_ask(u, address, 0, 0, r, GREETING_NS));
-	else
-		connection_settle(c);
 }
 
 /* ---- dialling ------------------------------------------------------------------------------- */

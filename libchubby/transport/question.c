@@ -40,8 +40,10 @@ static void question_news(struct http2_call *c)
 
 	if (!c->over)
 		return;
-	if (q->connection != NULL && c->status == 0)
+	if (q->connection != NULL && c->status == 0) {
 		q->connection->served = true;
+		standby_note_answer(q->connection);
+	}
 	question_over(q);
 }
 
@@ -90,8 +92,10 @@ void question_tick(struct question *q)
 		timers_set(&c->transport->timers, &q->timer, since_ns + q->timeout_ns + late_ns);
 		return;
 	}
-	if (connected && c->heard_ns < q->asked_ns)
+	if (connected && c->heard_ns < q->asked_ns) {
+		standby_was_silent(c, q->asked_ns);
 		connection_doubt(c);
+	}
 	q->cause = connected && c->heard_ns != 0 ? ERROR_DEADLINE_EXCEEDED : ERROR_OK;
 	snprintf(q->trouble, sizeof(q->trouble), "%s",
 		 connected ? "something listens there, but gave no answer in time: a replica that "

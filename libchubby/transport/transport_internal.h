@@ -83,7 +83,10 @@ struct transport {
 	struct mux *unfolding;          /* its messages are being read */
 	struct mux *breaking;           /* its links are being reported as lost */
 	struct question *answered;      /* to be reported */
-	struct buffer plain;            /* bytes to encrypt; empty between two uses */
+	/* The latest standby connection that gave no answer: its server, and when it was asked. */
+	char silent_address[WIRE_ADDRESS_MAX_BYTES];
+	int64_t silent_since_ns;
+	struct buffer plain; /* bytes to encrypt; empty between two uses */
 	uint8_t received[RECEIVE_BYTES];
 };
 
@@ -213,6 +216,9 @@ void connection_due(struct connection *c);
 /* Notes that something on the connection got no answer. It takes no new calls and links, unless
  * the server may still have to finish the handshake. */
 void connection_doubt(struct connection *c);
+/* standby.c: take the outcome of a question on that connection. */
+void standby_was_silent(const struct connection *c, int64_t asked_ns);
+void standby_note_answer(const struct connection *c);
 /* Notes that the server refuses this client. If the files have another certificate by now, the
  * next call gets a new connection. */
 void connection_refused(struct connection *c);

@@ -10,10 +10,11 @@ import time
 
 from fleet.events import LEASE_S, outlast_leases
 from fleet.holders import Fleet
-from lib import cases, steady
+from lib import cases, ports, steady
 from lib import cell as cells
 from lib.cases import case
 from lib.cell import wait_for
+from lib.relay import Relay
 
 HOLDERS = 130  # The master asks for standby connections from 101 sessions on.
 OUTAGE_S = 8
@@ -29,6 +30,23 @@ def handshakes(c, machines):
     return sum(c.metrics(i)["tls_handshakes_total"] for i in machines)
 
 
+def settled_handshakes(c, machines):
+    """Waits until a whole standby period has passed without a handshake. The number of connections
+    alone does not show that, because a holder's first search can leave a second one."""
+    counts = []
+
+    def is_settled():
+        counts.append(handshakes(c, machines))
+        return len(counts) > 5 and counts[-6] == counts[-1]
+    wait_for("the handshakes to end", is_settled, interval=1)
+    return counts[-1]
+
+
+def wait_for_standbys(c, machines, seconds=cases.HANG_S):
+    wait_for("standby connections",
+             lambda: all(c.metrics(i)["tls_connections"] >= HOLDERS for i in machines), seconds)
+
+
 def assert_kept(holders):
     seen = holders.seen()
     assert not seen["lapsed"] and not seen["expired"], seen
@@ -40,11 +58,10 @@ def failover_without_handshakes():
     planned stop waits until they are connected to a restarted replica again"""
     with new_cell(tls=True) as c:
         holders = Fleet(c).start(HOLDERS)
-        for i in c.first_machines():
-            wait_for("standby connections", lambda: c.metrics(i)["tls_connections"] >= HOLDERS)
+        wait_for_standbys(c, c.first_machines())
         old = c.wait_master()
         others = [i for i in c.first_machines() if i != old]
-        before = handshakes(c, others)
+        before = settled_handshakes(c, others)
         c.kill(old)
         outlast_leases()
         assert_kept(holders)
@@ -55,7 +72,29 @@ def failover_without_handshakes():
         follower = next(i for i in others if i != c.wait_whole())
         c.chubby("member", "can-stop", "--wait", str(follower))
         assert time.monotonic() - began >= 5, "can-stop left the clients no time"
-        wait_for("standby connections", lambda: c.metrics(old)["tls_connections"] >= HOLDERS)
+        wait_for_standbys(c, [old], cases.bound(1))
+
+
+@cases.nightly_case
+def forgotten_standbys():
+    """holders keep their locks if a firewall has forgotten their standby connections when the
+    master fails"""
+    base = ports.free_base(5)
+    with new_cell(5, addresses=lambda i: (f"127.0.0.1:{base + i}", None), forwarded=True, tls=True,
+                  started=False) as c, contextlib.ExitStack() as stack:
+        relays = {i: stack.enter_context(Relay(c.base + i, base + i)) for i in c.first_machines()}
+        c.start()
+        c.wait_whole()
+        holders = Fleet(c).start(HOLDERS, at_once=5)
+        wait_for_standbys(c, c.first_machines())
+        master = c.wait_master()
+        with steady.unless_stalled() as expect:
+            for relay in relays.values():
+                relay.forget()
+            c.pause(master)
+            outlast_leases()
+            expect(not holders.seen()["lapsed"], f"holders had to stop: {holders.seen()}")
+        c.resume(master)
 
 
 @case
