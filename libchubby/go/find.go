@@ -219,7 +219,7 @@ func (h *search) keepAsking(ctx context.Context, server string, findings chan<- 
 		// A cell comes back within moments. If it does not, its clients must not keep it busy.
 		pause := 100 * time.Millisecond << min(round/8, 4)
 		if h.isInCrowd() && !h.isAwaited() {
-			pause = max(pause, time.Second)
+			pause = max(pause, time.Second, min(h.returnWithin, 8*time.Second))
 		}
 		if left := h.leaseLeft(); left > 0 {
 			pause = min(pause, max(left/4, 200*time.Millisecond))

@@ -23,6 +23,8 @@
 #define PAUSE_FIRST_NS (250 * NS_PER_MS)
 #define PAUSE_DOUBLED_MAX 4u
 #define PAUSE_MOST_WITH_CALL_NS (1 * NS_PER_S)
+/* Leaves several attempts at each replica within the grace period. */
+#define RETRY_MOST_NS (8 * NS_PER_S)
 
 bool crowd_is_there(const struct session *s)
 {
@@ -42,9 +44,16 @@ static bool is_calm(const struct session *s)
 	       s->changes.count + s->looks.count + s->later.count + s->sent.count == 0;
 }
 
-bool crowd_rests(const struct session *s)
+/* The pause grows with the crowd, so each replica gets at most a thousand questions per second.
+ * Otherwise the retries alone could keep a cell from starting again. */
+int64_t crowd_retry_ns(const struct session *s)
 {
-	return crowd_is_there(s) && is_calm(s);
+	const int64_t pause_ns = time_earlier(time_later(s->return_within_ns, ASK_NEXT_CALMLY_NS),
+					      RETRY_MOST_NS);
+
+	if (!crowd_is_there(s) || !is_calm(s))
+		return 0;
+	return s->now_ns < s->lease_end_ns ? pause_ns : 2 * pause_ns;
 }
 
 int64_t crowd_queue_ns(const struct session *s, int64_t since_ns)

@@ -17,7 +17,6 @@
  * slow cell could answer none of them. */
 #define REFUSED_NS (100 * NS_PER_MS)
 #define AGAIN_NS (200 * NS_PER_MS)
-#define AGAIN_CALMLY_NS (1 * NS_PER_S)
 #define AGAIN_SOON 8u
 #define AGAIN_DOUBLED_MAX 4u
 /* A master that hands over tells its clients and the other replicas at the same time. This is
@@ -37,8 +36,7 @@ static int64_t retry_ns(struct session *s, struct server *v)
 {
 	int64_t pause_ns = doubled_ns(REFUSED_NS, v->vain++);
 
-	if (crowd_rests(s) && pause_ns < AGAIN_CALMLY_NS)
-		pause_ns = AGAIN_CALMLY_NS;
+	pause_ns = time_later(pause_ns, crowd_retry_ns(s));
 	return s->now_ns + rng_between(&s->rng, pause_ns / 2, pause_ns / 2 * 3);
 }
 

@@ -24,14 +24,14 @@ bool server_learn(struct session *s, struct bytes address, uint32_t *ret_server)
 /* ---- crowd.c ---- */
 /* Whether the master told that thousands of clients must spread their return. */
 bool crowd_is_there(const struct session *s);
-/* Whether that holds, and this session has no call that waits for an answer. */
-bool crowd_rests(const struct session *s);
 /* The additional time that an answer may take, since other clients are served first. */
 int64_t crowd_queue_ns(const struct session *s, int64_t since_ns);
 /* The time between the first question and the one after `asked` questions. */
 int64_t crowd_ask_after_ns(const struct session *s, uint32_t asked);
 /* Chooses when the next attempt begins. `was_live`: the link that is gone had carried answers. */
 void crowd_put_off(struct session *s, bool was_live);
+/* Returns the least pause before a server that did not help is asked again. */
+int64_t crowd_retry_ns(const struct session *s);
 /* Whether a call has come since, so that the attempt must begin now. */
 bool crowd_is_left(const struct session *s);
 void crowd_leave(struct session *s);

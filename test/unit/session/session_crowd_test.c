@@ -79,6 +79,31 @@ static void in_time(void **state)
 	}
 }
 
+/* While the whole cell is down, the retries of all its clients must not keep it from starting. */
+static void retries_follow_the_size(void **state)
+{
+	const struct reply refused = {.kind = MESSAGE_FIND_MASTER, .error = ERROR_UNAVAILABLE};
+	struct client c;
+	int64_t began;
+	uint32_t asked = 0;
+
+	(void)state;
+	began = lose(&c, 1, NS_PER_S);
+	while (c.now - began < 2 * WITHIN) {
+		const struct session_action *a = find(&c, SESSION_ASK);
+
+		if (a == NULL) {
+			at(&c, session_next_tick(c.s) - c.now);
+			continue;
+		}
+		asked++;
+		session_answer(c.s, c.now, a->question, false, &refused);
+		look(&c);
+	}
+	assert_in_range(asked, c.s->server_count, 3 * c.s->server_count);
+	end(&c);
+}
+
 /* Whoever has a call under way, or begins one, does not wait. */
 static void with_a_call(void **state)
 {
@@ -141,8 +166,11 @@ static void less_and_less(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(spread),        cmocka_unit_test(in_time),
-		cmocka_unit_test(with_a_call),   cmocka_unit_test(a_few),
+		cmocka_unit_test(spread),
+		cmocka_unit_test(in_time),
+		cmocka_unit_test(retries_follow_the_size),
+		cmocka_unit_test(with_a_call),
+		cmocka_unit_test(a_few),
 		cmocka_unit_test(less_and_less),
 	};
 

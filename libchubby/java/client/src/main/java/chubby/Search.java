@@ -423,7 +423,7 @@ final class Search extends Recoverable {
 
     private void note(Server server, Wire.Error trouble, boolean isOwn) {
         long pauseMs = withinLease(Math.max(AGAIN_MS << Math.min(server.attempts++ / 4, 4),
-                isCalmCrowd() ? 1000 : 0), 4);
+                isCalmCrowd() ? Math.max(1000, Math.min(session.returnWithinMs, 8000)) : 0), 4);
         server.isAsked = false;
         server.wasRedirected = false;
         server.isOwn = isOwn;
