@@ -156,8 +156,8 @@ class EtcdCluster:
         states = {i: self.status(i) for i in self.running if i not in self.paused}
         for i, own in states.items():
             if own and own.get("leader") == own["header"]["member_id"]:
-                agreed = sum((s.get("leader"), s.get("raftTerm")) == (own["leader"], own["raftTerm"])
-                             for s in states.values())
+                term = own["leader"], own["raftTerm"]
+                agreed = sum((s.get("leader"), s.get("raftTerm")) == term for s in states.values())
                 if agreed >= (len(states) if whole else MEMBERS // 2 + 1):
                     return i, int(own["raftTerm"])
         return None
