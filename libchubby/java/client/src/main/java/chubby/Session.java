@@ -246,6 +246,7 @@ final class Session extends Recoverable {
             lease = new Lease(sentMs + safeMs, sentUnixMs + safeMs);
         }
         boolean wasSafe = isSafe && isReady;
+        boolean hasReturned = isSafe && !isReady;
         isSafe = isSafe || leaseLeftMs() > 0;
         watchLease();
         vainLinks = 0;
@@ -255,7 +256,7 @@ final class Session extends Recoverable {
         }
         troubles.clear();
         long intervalMs = renewalIntervalMs(Math.min(leaseMs, lastsMs));
-        if (!isReady && isInCrowd()) {
+        if (hasReturned && isInCrowd()) {
             // A crowd that has returned to a new master together must not renew in lockstep.
             intervalMs = ThreadLocalRandom.current().nextLong(intervalMs + 1);
         }
