@@ -31,14 +31,14 @@ def handshakes(c, machines):
 
 
 def settled_handshakes(c, machines):
-    """Waits until a whole standby period has passed without a handshake. The number of connections
-    alone does not show that, because a holder's first search can leave a second one."""
+    """Waits for twelve seconds without a handshake. A holder's first search leaves connections that
+    close after ten seconds, unless they have become standby connections by then."""
     counts = []
 
     def is_settled():
         counts.append(handshakes(c, machines))
-        return len(counts) > 5 and counts[-6] == counts[-1]
-    wait_for("the handshakes to end", is_settled, interval=1)
+        return len(counts) > 12 and counts[-13] == counts[-1]
+    wait_for("the handshakes to end", is_settled, 3 * cases.HANG_S, interval=1)
     return counts[-1]
 
 
