@@ -1,7 +1,6 @@
-"""The Go holders of test/bench/fleet, and an etcd cluster on which the same events run."""
+"""An etcd cluster on which test/bench/fleet runs the same events as on a cell."""
 from __future__ import annotations
 
-import functools
 import http.client
 import json
 import os
@@ -14,30 +13,11 @@ import tempfile
 from typing import Any
 
 import servers
+from fleet.go_programs import BENCH_MODULE, build
 from lib import cases, ports, processes
-from lib.cell import BUILD, TOP, wait_for
+from lib.cell import BUILD, wait_for
 
-BENCH_MODULE = os.path.join(TOP, "test", "bench", "go")
-CLIENT_MODULE = os.path.join(TOP, "libchubby", "go")
 MEMBERS = 5
-
-
-@functools.lru_cache(maxsize=None)
-def build(module: str, package: str) -> str:
-    """Returns the program. Without cgo and the race detector, each process stays small."""
-    cases.needs("go")
-    program = os.path.join(BUILD, "test", "bench", "fleet-go", os.path.basename(package))
-    subprocess.run(["go", "build", "-buildvcs=false", "-o", program, package], cwd=module,
-                   env=dict(os.environ, GOWORK="off", CGO_ENABLED="0"), check=True)
-    return program
-
-
-def chubby_holder() -> list[str]:
-    return [build(CLIENT_MODULE, "./internal/cmd/holder")]
-
-
-def etcd_holder() -> list[str]:
-    return [build(BENCH_MODULE, "./fleet_etcd")]
 
 
 class EtcdCluster:
