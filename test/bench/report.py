@@ -12,7 +12,7 @@ from table import two_digits
 
 class System(NamedTuple):
     label: str
-    language: str  # of the client, or "HTTP"
+    group: str  # names its table: the client's language, "TLS" or "HTTP"
     warm_s: float
     colour: str
     is_baseline: bool = False
@@ -32,6 +32,8 @@ OTHER_BUILD = "other-build"  # the gateway and replicas of --against
 SYSTEMS = {
     "chubby": System("chubby", "Go", 3, "#1b6ca8"),
     "etcd": System("etcd", "Go", 3, "#d9822b", True),
+    "chubby-tls": System("chubby", "TLS", 3, "#1b6ca8"),
+    "etcd-tls": System("etcd", "TLS", 3, "#d9822b", True),
     "chubby-http": System("chubby", "HTTP", 3, "#1b6ca8"),
     "etcd-http": System("etcd", "HTTP", 3, "#d9822b", True),
     "chubby-java": System("chubby", "Java", 30, "#1b6ca8"),
@@ -56,20 +58,30 @@ ROWS = [
 ]
 # By row and system: the values of each round.
 Samples = dict[Row, dict[str, list[list[float]]]]
-PLOTTED = "locks", "new-names", "contended"
+# By name and connections.
+TLS_ROWS = ("latency", 1), ("locks", 1), ("locks", 64), ("writes", 64), ("reads", 64)
+PLOTTED_GROUPS = "Go", "Java"
+PLOTTED_ROWS = "locks", "new-names", "contended"
 COLUMN_WIDTH, LABEL_WIDTH, BAR_WIDTH, LINE_HEIGHT = 380, 76, 220, 18
 
 
 class Comparison(NamedTuple):
-    language: str
+    group: str
     systems: list[str]
     samples: Samples
     caption: str
 
 
-def rows_of(language: str) -> list[Row]:
-    """The HTTP API only locks, and an HTTP/1.1 connection carries one request at a time."""
-    return [row for row in ROWS if language != "HTTP" or (
+def systems_of(group: str) -> list[str]:
+    """The columns of the group's published table."""
+    return [name for name in SYSTEMS if SYSTEMS[name].group == group and name != OTHER_BUILD]
+
+
+def rows_of(group: str) -> list[Row]:
+    if group == "TLS":
+        return [row for row in ROWS if (row.name, row.connections) in TLS_ROWS]
+    # The HTTP API only locks, and an HTTP/1.1 connection carries one request at a time.
+    return [row for row in ROWS if group != "HTTP" or (
         row.work in ("lock", "new-name", "contend") and row.workers == row.connections)]
 
 
@@ -115,8 +127,17 @@ def text(x: float, y: float, words: str, attributes: str = "") -> str:
     return f'<text x="{x:.0f}" y="{y:.0f}"{attributes}>{escape(words)}</text>'
 
 
-def bars(x: int, y: int, row: Row, result: Comparison) -> Iterator[str]:
-    values = {name: median(r[0] for r in result.samples[row][name]) for name in result.systems}
+def published(contents: str, group: str, row: Row) -> dict[str, float]:
+    """Each system's value in a row of the page. Is empty if the group's table lacks the row."""
+    start = f"| {row.titles[0]} ({row.unit}) | {row.connections} |"
+    for line in between_marks(group).findall(contents)[0].splitlines():
+        if line.startswith(start):
+            return {name: float(cell.replace(",", ""))
+                    for name, cell in zip(systems_of(group), line.removeprefix(start).split("|"))}
+    return {}
+
+
+def bars(x: int, y: int, row: Row, values: dict[str, float]) -> Iterator[str]:
     yield text(x, y, f"{row.titles[0]}, {row.connections} connection{'s' * (row.connections > 1)}",
                ' font-size="13"')
     for name, value in values.items():
@@ -128,38 +149,37 @@ def bars(x: int, y: int, row: Row, result: Comparison) -> Iterator[str]:
         yield text(x + LABEL_WIDTH + width + 5, y, two_digits(value))
 
 
-def chart(results: list[Comparison]) -> str:
-    rows = [row for row in ROWS if row.name in PLOTTED]
-    panel = (max(len(result.systems) for result in results) + 2) * LINE_HEIGHT
-    width, height = len(results) * COLUMN_WIDTH, len(rows) * panel + 68
+def chart(contents: str) -> str:
+    """Plots the tables of the page, because they may come from different runs."""
+    rows = [row for row in ROWS if row.name in PLOTTED_ROWS]
+    panel = (max(len(systems_of(group)) for group in PLOTTED_GROUPS) + 2) * LINE_HEIGHT
+    width, height = len(PLOTTED_GROUPS) * COLUMN_WIDTH, len(rows) * panel + 68
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
              f'viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="11" fill="#222">',
              f'<rect width="{width}" height="{height}" fill="#fff"/>']
-    for column, result in enumerate(results):
+    for column, group in enumerate(PLOTTED_GROUPS):
         x = 16 + column * COLUMN_WIDTH
-        parts.append(text(x, 26, f"{result.language} clients",
-                          ' font-size="15" font-weight="bold"'))
+        parts.append(text(x, 26, f"{group} clients", ' font-size="15" font-weight="bold"'))
         for i, row in enumerate(rows):
-            parts += bars(x, 54 + i * panel, row, result)
+            parts += bars(x, 54 + i * panel, row, published(contents, group, row))
     parts.append(text(16, height - 14, "Lock cycles (acquire and release) per second; longer is "
                       "better. Each group of bars has its own scale."))
     return "\n".join([*parts, "</svg>\n"])
 
 
-def between_marks(language: str) -> re.Pattern[str]:
-    return re.compile(f"(?<=<!-- {language}: written by test/bench/compare -->\n).*?"
-                      f"(?=<!-- /{language} -->)", re.DOTALL)
+def between_marks(group: str) -> re.Pattern[str]:
+    return re.compile(f"(?<=<!-- {group}: written by test/bench/compare -->\n).*?"
+                      f"(?=<!-- /{group} -->)", re.DOTALL)
 
 
 def has_marks(page: Path) -> bool:
-    return page.is_file() and all(between_marks(system.language).search(page.read_text("utf-8"))
+    return page.is_file() and all(between_marks(system.group).search(page.read_text("utf-8"))
                                   for system in SYSTEMS.values())
 
 
-def publish(page: Path, results: list[Comparison]) -> None:
-    contents = page.read_text("utf-8")
-    for result in results:
-        contents = between_marks(result.language).sub(f"\n{markdown(result)}\n", contents)
+def publish(page: Path, result: Comparison) -> None:
+    """Replaces the tables of one group, and redraws the chart if it shows that group."""
+    contents = between_marks(result.group).sub(f"\n{markdown(result)}\n", page.read_text("utf-8"))
     page.write_text(contents, "utf-8")
-    if plotted := [result for result in results if result.language != "HTTP"]:
-        page.with_suffix(".svg").write_text(chart(plotted), "utf-8")
+    if result.group in PLOTTED_GROUPS:
+        page.with_suffix(".svg").write_text(chart(contents), "utf-8")

@@ -5,10 +5,13 @@ A system offers: start(directory, replicas), stop(), pids(), servers (for the dr
 numbers from 0, leader() (None while there is none), pid(i),
 start_member(i), is_member_well(i).
 """
+from __future__ import annotations
+
 import json
 import os
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import time
@@ -53,12 +56,13 @@ def free_ports(count):
     raise RuntimeError("no free ports on loopback")
 
 
-def ask(url, body=None, timeout=2):
+def ask(url, body=None, timeout=2, tls=None):
     """What an HTTP server answers; None when it does not."""
     request = urllib.request.Request(url, data=body)
     try:
         # No proxy: it is on this machine.
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
+                                             urllib.request.HTTPSHandler(context=tls))
         with opener.open(request, timeout=timeout) as answer:
             return answer.read().decode()
     except (OSError, ValueError):
@@ -283,29 +287,35 @@ class HttpGateway(Gateway):
 
 
 class Etcd(System):
+    """HTTP has a port of its own. On a port that serves both, etcd passes gRPC through a
+    multiplexer, and with TLS through Go's HTTP server, which is slower than gRPC's own."""
     name, label = "etcd", "etcd"
+    scheme = "http"
+    tls: ssl.SSLContext | None = None  # for status requests
 
     def __init__(self, build: str, program: str) -> None:
         super().__init__(build)
         self.program = program
 
     def prepare(self):
-        ports = free_ports(2 * self.replicas)
-        self.clients, self.peers = ports[:self.replicas], ports[self.replicas:]
+        ports = free_ports(3 * self.replicas)
+        self.clients, self.peers, self.http = ports[0::3], ports[1::3], ports[2::3]
         self.servers = ",".join(f"127.0.0.1:{p}" for p in self.clients)
 
     def command(self, i):
-        place = "http://127.0.0.1:"
+        place = f"{self.scheme}://127.0.0.1:"
         cluster = ",".join(f"m{j}={place}{p}" for j, p in enumerate(self.peers))
         client, peer = f"{place}{self.clients[i]}", f"{place}{self.peers[i]}"
         return [self.program, "--name", f"m{i}",
                 "--data-dir", os.path.join(self.directory, f"m{i}"),
                 "--listen-client-urls", client, "--advertise-client-urls", client,
+                "--listen-client-http-urls", f"{place}{self.http[i]}",
                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
                 "--initial-cluster", cluster, "--initial-cluster-state", "new"], {}
 
     def status(self, i):
-        text = ask(f"http://127.0.0.1:{self.clients[i]}/v3/maintenance/status", b"{}", 1)
+        text = ask(f"{self.scheme}://127.0.0.1:{self.http[i]}/v3/maintenance/status", b"{}", 1,
+                   self.tls)
         return json.loads(text) if text else {}
 
     def leader(self):
@@ -321,6 +331,15 @@ class Etcd(System):
         newest = max(int(self.status(j).get("raftIndex", 0)) for j in range(self.replicas))
         return own.get("leader", "0") not in ("0", "") and \
             int(own.get("raftAppliedIndex", 0)) >= newest - 100
+
+
+class EtcdHttp(Etcd):
+    """etcd as the clients of its JSON gateway see it."""
+    name = "etcd-http"
+
+    def prepare(self) -> None:
+        super().prepare()
+        self.servers = ",".join(f"127.0.0.1:{p}" for p in self.http)
 
 
 class ZooKeeper(System):
@@ -389,6 +408,25 @@ class Certificates:
     def run(self, *arguments):
         subprocess.run([self.tool, "pki", *arguments], check=True, stdout=subprocess.DEVNULL)
 
+    def files(self, *names: str) -> list[str]:
+        """The authority, the certificate and the key in one directory."""
+        return [self.path(*names, file) for file in ("ca.crt", "tls.crt", "tls.key")]
+
+    def client_context(self) -> ssl.SSLContext:
+        ca, cert, key = self.files("client")
+        context = ssl.create_default_context(cafile=ca)
+        context.load_cert_chain(cert, key)
+        return context
+
+    def etcd_options(self, i: int) -> list[str]:
+        """Make member i of etcd require a certificate from its clients and from its peers."""
+        options = []
+        for prefix, port in ("--", "client-port"), ("--peer-", "peer-port"):
+            ca, cert, key = self.files(f"replica-{i}", port)
+            options += [f"{prefix}client-cert-auth", f"{prefix}trusted-ca-file", ca,
+                        f"{prefix}cert-file", cert, f"{prefix}key-file", key]
+        return options
+
 
 class ChubbyTls(Chubby):
     """Mutual TLS between clients and replicas, and between replicas."""
@@ -403,6 +441,21 @@ class ChubbyTls(Chubby):
         arguments, environment = super().command(i)
         return [*arguments, "--tls", self.certificates.path(f"replica-{i}", "client-port"),
                 "--tls-peer", self.certificates.path(f"replica-{i}", "peer-port")], environment
+
+
+class EtcdTls(Etcd):
+    """Mutual TLS on all ports, with the same kind of certificates as ChubbyTls."""
+    name, label = "etcd-tls", "etcd, TLS"
+    scheme = "https"
+
+    def prepare(self) -> None:
+        super().prepare()
+        self.certificates = Certificates(self.build, self.directory, self.replicas)
+        self.tls = self.certificates.client_context()
+
+    def command(self, i: int) -> tuple[list[str], dict[str, str]]:
+        arguments, environment = super().command(i)
+        return [*arguments, *self.certificates.etcd_options(i)], environment
 
 
 class Before(Chubby):

@@ -6,7 +6,6 @@ import json
 import os
 import shutil
 import signal
-import ssl
 import subprocess
 import sys
 import tempfile
@@ -39,9 +38,8 @@ class EtcdCluster:
         self.data = tempfile.mkdtemp(prefix="etcd-cluster-")
         try:
             self.certificates = servers.Certificates(BUILD, self.data, MEMBERS)
-            ca, cert, key = self.tls_files("client")
-            self.tls = ssl.create_default_context(cafile=ca)
-            self.tls.load_cert_chain(cert, key)
+            ca, cert, key = self.certificates.files("client")
+            self.tls = self.certificates.client_context()
             self.env = dict(os.environ, ETCDCTL_CACERT=ca, ETCDCTL_CERT=cert, ETCDCTL_KEY=key,
                             ETCDCTL_ENDPOINTS=",".join(map(self.url, self.first_machines())))
             self.start(*self.first_machines())
@@ -71,21 +69,14 @@ class EtcdCluster:
         """Member i serves clients at the offset i, and peers at 100 + i."""
         return f"https://127.0.0.1:{self.base + offset}"
 
-    def tls_files(self, *names: str) -> list[str]:
-        return [self.certificates.path(*names, file) for file in ("ca.crt", "tls.crt", "tls.key")]
-
     def command(self, i: int) -> list[str]:
         cluster = ",".join(f"m{j}={self.url(100 + j)}" for j in self.first_machines())
-        words = [*servers.CHUBBYD_PRIORITY, self.program, "--name", f"m{i}",
-                 "--data-dir", self.path(str(i)), "--initial-cluster", cluster,
-                 "--listen-client-urls", self.url(i), "--advertise-client-urls", self.url(i),
-                 "--listen-peer-urls", self.url(100 + i),
-                 "--initial-advertise-peer-urls", self.url(100 + i)]
-        for prefix, port in ("--", "client-port"), ("--peer-", "peer-port"):
-            ca, cert, key = self.tls_files(f"replica-{i - 1}", port)
-            words += [f"{prefix}client-cert-auth", f"{prefix}trusted-ca-file", ca,
-                      f"{prefix}cert-file", cert, f"{prefix}key-file", key]
-        return words
+        return [*servers.CHUBBYD_PRIORITY, self.program, "--name", f"m{i}",
+                "--data-dir", self.path(str(i)), "--initial-cluster", cluster,
+                "--listen-client-urls", self.url(i), "--advertise-client-urls", self.url(i),
+                "--listen-peer-urls", self.url(100 + i),
+                "--initial-advertise-peer-urls", self.url(100 + i),
+                *self.certificates.etcd_options(i - 1)]
 
     def start(self, *machines: int) -> None:
         """Does not wait for the members."""

@@ -2,8 +2,11 @@
 // of etcd.
 //
 //	load chubby|etcd|chubby-http|etcd-http SERVERS
+//	load chubby-tls|etcd-tls SERVERS CERTIFICATES
 //
-// It reads commands from standard input; generators.py describes them.
+// CERTIFICATES is a client's directory from `chubby pki issue`.
+//
+// The program reads commands from standard input; generators.py describes them.
 package main
 
 import (
@@ -11,12 +14,14 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/transport"
 	etcd "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
@@ -96,10 +101,24 @@ func (c etcdClient) read(name string, mayBeStale bool) {
 
 func connect(servers string) client {
 	list := strings.Split(servers, ",")
-	if os.Args[1] == "chubby" {
-		return chubbyClient{must(chubby.New(chubby.Config{Servers: list, Cell: "local", TLS: "none"}))}
+	system, hasTLS := strings.CutSuffix(os.Args[1], "-tls")
+	certificates := "none"
+	if hasTLS {
+		certificates = os.Args[3]
 	}
-	c := must(etcd.New(etcd.Config{Endpoints: list, Logger: zap.NewNop()}))
+	if system == "chubby" {
+		config := chubby.Config{Servers: list, Cell: "local", TLS: certificates}
+		return chubbyClient{must(chubby.New(config))}
+	}
+	config := etcd.Config{Endpoints: list, Logger: zap.NewNop()}
+	if hasTLS {
+		config.TLS = must(transport.TLSInfo{
+			TrustedCAFile: filepath.Join(certificates, "ca.crt"),
+			CertFile:      filepath.Join(certificates, "tls.crt"),
+			KeyFile:       filepath.Join(certificates, "tls.key"),
+		}.ClientConfig())
+	}
+	c := must(etcd.New(config))
 	return etcdClient{c, must(concurrency.NewSession(c))}
 }
 
