@@ -86,6 +86,13 @@
  * are as many as that value has. */
 #define PAXOS_BATCH_DELAY_NS (1 * NS_PER_MS)
 
+/* A master is busy if at least PAXOS_BUSY_COMMANDS were queued or under way when each of the last
+ * PAXOS_BUSY_VALUES values was chosen. Commands may then wait up to PAXOS_BUSY_DELAY_NS for a
+ * larger batch, except among distant replicas. */
+#define PAXOS_BUSY_COMMANDS 8
+#define PAXOS_BUSY_VALUES 8
+#define PAXOS_BUSY_DELAY_NS (3 * NS_PER_MS)
+
 /* After a pause TCP sends only a few packets in a round trip, and then twice as many in each
  * further one. So more than PAXOS_BULK_BYTES may need PAXOS_BULK_ROUND_TRIPS. That matters from a
  * round trip of PAXOS_DISTANT_NS on. */

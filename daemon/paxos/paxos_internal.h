@@ -258,7 +258,9 @@ struct master {
 	int64_t queue_since_ns; /* when the oldest waiting command came */
 	/* When the first command may wait no longer for others to share its value. */
 	int64_t queue_due_ns;
-	bool has_proposed; /* a command, as opposed to a recovered value */
+	uint32_t open_peak;   /* most commands that were recently queued or under way at once */
+	uint32_t busy_values; /* chosen in a row under load, up to PAXOS_BUSY_VALUES */
+	bool has_proposed;    /* a command, as opposed to a recovered value */
 
 	struct value *change;    /* change of members to be proposed next; owned */
 	struct slot change_slot; /* slot in which it was proposed; 0: not yet, or it is chosen */

@@ -9,6 +9,9 @@
 
 #include <string.h>
 
+/* Each chosen value lowers the peak of open commands by this fraction. */
+#define PEAK_DECAY 32
+
 uint64_t proposer_in_flight(const struct paxos *p)
 {
 	CHECK(p->role == PAXOS_MASTER);
@@ -27,6 +30,7 @@ void proposer_drop_queue(struct paxos *p)
 	p->master.queue_count = 0;
 	p->master.queue_bytes = 0;
 	p->master.queue_weight = 0;
+	p->master.busy_values = 0;
 	p->master.queue_due_ns = TIME_NEVER;
 }
 
@@ -232,16 +236,41 @@ static bool proposer_recover_one(struct paxos *p)
 	return true;
 }
 
+/* Tracks the number of open commands, which are queued or under way, whenever a value is chosen.
+ * The peak decays slowly, so that the batches shrink with the load. */
+static void concurrency_note(struct paxos *p)
+{
+	struct master *m = &p->master;
+	uint32_t open = m->queue_count;
+
+	for (uint64_t n = p->durable.chosen.n + 1; n < m->next.n; n++)
+		open += value_command_count(tail_peek(p, (struct slot){n})->value);
+	m->open_peak -= (m->open_peak + PEAK_DECAY - 1) / PEAK_DECAY;
+	if (open > m->open_peak || open < PAXOS_BUSY_COMMANDS)
+		m->open_peak = open;
+	if (open < PAXOS_BUSY_COMMANDS)
+		m->busy_values = 0;
+	else if (m->busy_values < PAXOS_BUSY_VALUES)
+		m->busy_values++;
+}
+
 /*
  * Returns when the queue may leave, if the window allows it. Behind a value under way the queue
  * waits until it is as large. The answers to that value bring the next commands of many clients
  * within moments, and the first of these alone is not worth a write on every disk.
+ *
+ * A busy master also waits for half of its concurrent commands. Clients on separate connections
+ * return one by one, and would otherwise keep all replicas busy with small values. With half, two
+ * groups of clients take turns, so no client waits for a whole commit of the others.
  */
 static int64_t queue_ready_ns(const struct paxos *p)
 {
 	const struct master *m = &p->master;
 	const struct tail_entry *last = tail_peek(p, (struct slot){m->next.n - 1});
 
+	if (m->busy_values == PAXOS_BUSY_VALUES && m->queue_count < m->open_peak / 2 &&
+	    p->round_trip_ns < PAXOS_DISTANT_NS)
+		return m->queue_since_ns + PAXOS_BUSY_DELAY_NS;
 	if (m->next.n - 1 == p->durable.chosen.n || last == NULL ||
 	    m->queue_count >= value_command_count(last->value))
 		return m->queue_due_ns;
@@ -347,6 +376,7 @@ void proposer_advance(struct paxos *p)
 		CHECK(e != NULL && ballot_equal(e->ballot, p->master.ballot));
 		if (!membership_quorum(p, e->acks))
 			break;
+		concurrency_note(p);
 		learner_choose_next(p);
 	}
 	lead_progress(p);

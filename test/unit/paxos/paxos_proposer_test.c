@@ -473,6 +473,57 @@ static void test_small_ones_wait_for_company(void **state)
 	one_free(o);
 }
 
+/* Proposes so many commands, and returns the size of the value that leaves at once; 0: none
+ * does. */
+static uint32_t proposed_at_once(struct one *o, int commands)
+{
+	const struct paxos_message *accept;
+
+	for (int i = 0; i < commands; i++)
+		assert_int_equal(propose(o, "a"), ERROR_OK);
+	flush(o);
+	accept = one_sent(o, PAXOS_ACCEPT, 2);
+	return accept != NULL ? value_command_count(accept->value) : 0;
+}
+
+static void choose_slot(struct one *o, uint64_t slot)
+{
+	one_persist(o);
+	accepted(o, 2, slot);
+}
+
+/* Under sustained load a value waits for half of the concurrent commands, for a bounded time. One
+ * burst does not cause that, and the first small value ends it. */
+static void test_busy_master_gathers(void **state)
+{
+	struct one *o = one_simple(3);
+	uint64_t slot = 0;
+
+	one_elect(o);
+	assert_int_equal(proposed_at_once(o, 40), 40);
+	choose_slot(o, ++slot);
+	assert_int_equal(proposed_at_once(o, 1), 1);
+	choose_slot(o, ++slot);
+
+	for (int i = 0; i < PAXOS_BUSY_VALUES; i++) {
+		assert_int_equal(proposed_at_once(o, 40), 40);
+		choose_slot(o, ++slot);
+	}
+	assert_int_equal(proposed_at_once(o, 19), 0);
+	assert_int_equal(proposed_at_once(o, 1), 20);
+	choose_slot(o, ++slot);
+
+	assert_int_equal(proposed_at_once(o, 1), 0);
+	assert_int_equal(paxos_next_tick(o->p), o->now_ns + PAXOS_BUSY_DELAY_NS);
+	one_tick(o, PAXOS_BUSY_DELAY_NS - 1);
+	assert_null(one_sent(o, PAXOS_ACCEPT, 2));
+	one_tick(o, 1);
+	assert_non_null(one_sent(o, PAXOS_ACCEPT, 2));
+	choose_slot(o, ++slot);
+	assert_int_equal(proposed_at_once(o, 1), 1);
+	one_free(o);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -487,6 +538,7 @@ int main(void)
 		cmocka_unit_test(test_batches_and_window),
 		cmocka_unit_test(test_patient_command),
 		cmocka_unit_test(test_small_ones_wait_for_company),
+		cmocka_unit_test(test_busy_master_gathers),
 		cmocka_unit_test(test_propose_refusals),
 		cmocka_unit_test(test_ballot_reused),
 	};
