@@ -229,8 +229,8 @@ void session_cache_end(struct session *s, int64_t now_ns);
 bool session_cache_is_out(const struct session *s);
 
 /* Takes the answer to a question. `answered` is false if the server could not be reached. Then
- * the message of the reply says why, and its error is UNAUTHENTICATED if the server could not
- * prove its identity, or RESOURCE_EXHAUSTED if this process lacks what it needs to ask. */
+ * the message of the reply says why, and its error is UNAUTHENTICATED if either side refused
+ * the other's certificate, or RESOURCE_EXHAUSTED if this process lacks what it needs to ask. */
 void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool answered,
 		    const struct reply *r);
 /* Tells, before the answer, that the server's name has `count` addresses, each of which may be

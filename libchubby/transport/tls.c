@@ -237,12 +237,14 @@ void tls_receive(struct tls *t, struct bytes received)
 }
 
 /* Writes the reason for which the server ends the connection. */
-static void alert_trouble(int alert, char text[TLS_TROUBLE_BYTES])
+static void alert_trouble(struct tls *t, int alert)
 {
 	bool ours = (alert >= SSL_AD_NO_CERTIFICATE && alert <= SSL_AD_CERTIFICATE_UNKNOWN) ||
 		    alert == SSL_AD_UNKNOWN_CA || alert == SSL_AD_ACCESS_DENIED ||
 		    alert == SSL_AD_CERTIFICATE_REQUIRED;
+	char *text = t->trouble;
 
+	t->distrusts = ours;
 	if (alert == SSL_AD_PROTOCOL_VERSION)
 		snprintf(text, TLS_TROUBLE_BYTES, "it speaks no TLS as new as 1.2");
 	else if (alert == SSL_AD_NO_APPLICATION_PROTOCOL)
@@ -265,9 +267,9 @@ static enum tls_result failed(struct tls *t)
 	if (t->trouble[0] != '\0')
 		return TLS_FAILED;
 	if (reason > SSL_AD_REASON_OFFSET && reason < SSL_AD_REASON_OFFSET + 256)
-		alert_trouble(reason - SSL_AD_REASON_OFFSET, t->trouble);
+		alert_trouble(t, reason - SSL_AD_REASON_OFFSET);
 	else if (reason == SSL_R_UNSUPPORTED_PROTOCOL)
-		alert_trouble(SSL_AD_PROTOCOL_VERSION, t->trouble);
+		alert_trouble(t, SSL_AD_PROTOCOL_VERSION);
 	else
 		snprintf(t->trouble, sizeof(t->trouble), "TLS with it failed: %s",
 			 text != NULL ? text : "it closed the connection");
@@ -285,7 +287,7 @@ static enum tls_result handshake(struct tls *t)
 		return t->starved ? TLS_MORE : failed(t);
 	openssl.SSL_get0_alpn_selected(t->ssl, &protocol, &size);
 	if (size != 2 || memcmp(protocol, "h2", 2) != 0) {
-		alert_trouble(SSL_AD_NO_APPLICATION_PROTOCOL, t->trouble);
+		alert_trouble(t, SSL_AD_NO_APPLICATION_PROTOCOL);
 		return TLS_FAILED;
 	}
 	t->ready = true;

@@ -38,7 +38,7 @@ void tls_receive(struct tls *t, struct bytes received);
 enum tls_result tls_take(struct tls *t, uint8_t room[TLS_RECORD_BYTES], size_t *ret_size);
 /* A sentence about the server. */
 const char *tls_trouble(const struct tls *t);
-/* Whether this client refused the server's identity. */
+/* Whether either side has refused the other's certificate. */
 bool tls_distrusts(const struct tls *t);
 
 /* Whether the files have changed: a new connection would use another certificate, or trust other

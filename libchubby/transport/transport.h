@@ -47,9 +47,9 @@ struct transport_event {
 	uint64_t question;
 	/* False: the server was not reached, or did not answer in time. Then the reply's message
 	 * is a sentence that says why. Its error is UNAVAILABLE; UNAUTHENTICATED if the server
-	 * could not prove its identity; PERMISSION_DENIED if it hung up on plain text, as a
-	 * server does that wants TLS; RESOURCE_EXHAUSTED if there is a shortage; or
-	 * DEADLINE_EXCEEDED if it has sent something, but no answer in time. */
+	 * could not prove its identity, or refused the client's in the handshake; PERMISSION_DENIED
+	 * if it hung up on plain text, as a server does that wants TLS; RESOURCE_EXHAUSTED if there
+	 * is a shortage; or DEADLINE_EXCEEDED if it has sent something, but no answer in time. */
 	bool answered;
 	enum shortage shortage; /* why the question or the link has failed on this side */
 	uint32_t places;        /* number of addresses that the server's name has; 0: not known */
