@@ -101,11 +101,30 @@ if with_tool
 endif
 if with_daemon
   sqlite_dep = dependency('sqlite3', version: '>=3.40')
+  grpc_prefix = get_option('grpc_prefix')
+  grpc_dirs = []
+  grpc_place = {}
+  if grpc_prefix != ''
+    assert(import('fs').is_absolute(grpc_prefix) and
+      import('fs').is_file(grpc_prefix / 'include/grpc/grpc.h'),
+      '-Dgrpc_prefix must be an absolute path that contains include/grpc/grpc.h')
+    grpc_dirs = [grpc_prefix / 'lib']
+    # This gRPC may need a newer OpenSSL and C++ library than the system's, from its own directory.
+    grpc_place = {'compile_args': ['-isystem' + grpc_prefix / 'include'],
+      'link_args': ['-Wl,-rpath,' + grpc_dirs[0], '-Wl,--allow-shlib-undefined']}
+  else
+    cc.has_header('grpc/grpc.h', required: true)
+  endif
   # grpc.pc names seventy C++ libraries that C callers of the shared library do not link.
-  grpc_dep = declare_dependency(dependencies: [
-    cc.find_library('grpc', has_headers: 'grpc/grpc.h'),
-    cc.find_library('gpr'),
+  grpc_dep = declare_dependency(kwargs: grpc_place, dependencies: [
+    cc.find_library('grpc', dirs: grpc_dirs),
+    cc.find_library('gpr', dirs: grpc_dirs),
   ])
+  # Versions before 1.60, which added this function, need workarounds: see daemon/net/compat.
+  grpc_is_old = not cc.has_function('grpc_tls_credentials_options_copy', dependencies: grpc_dep)
+  if grpc_is_old
+    add_project_arguments('-DGRPC_IS_OLD', language: 'c')
+  endif
 endif
 
 subdir('proto')

@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "base/os/complain.h"
 #include "base/os/fatal_signal.h"
-#include "base/version.h"
 #include "commands/commands.h"
 
 static const char usage_text[] =
@@ -26,7 +25,7 @@ static const char usage_text[] =
 	"                                            create a new cell from a backup\n"
 	"       chubbyd import-zookeeper HOST:PORT,...\n"
 	"                                            copy ZooKeeper data into a cell\n"
-	"       chubbyd version\n"
+	"       chubbyd version [--verbose]\n"
 	"\n"
 	"See `chubbyd COMMAND --help` or chubbyd(8) for details.\n";
 
@@ -58,13 +57,8 @@ int main(int argc, char **argv)
 		argv[1] = dev;
 		return command_dev(argc - 1, argv + 1);
 	}
-	if (strcmp(command, "version") == 0 || strcmp(command, "--version") == 0) {
-		puts("chubbyd " PROJECT_VERSION);
-		/* Scripts parse standard output, and all the output of --version. */
-		if (project_commit[0] != '\0' && command[0] != '-' && fflush(stdout) == 0)
-			fprintf(stderr, "commit %s\n", project_commit);
-		return 0;
-	}
+	if (strcmp(command, "version") == 0 || strcmp(command, "--version") == 0)
+		return command_version(argc - 1, argv + 1);
 	if (strcmp(command, "help") == 0 || strcmp(command, "--help") == 0) {
 		fputs(usage_text, argc > 1 ? stdout : stderr);
 		return argc > 1 ? 0 : EXIT_USAGE;

@@ -54,7 +54,7 @@ chubbyd_exe = executable('chubbyd',
   files('main.c', 'replica/address_check.c', 'commands/dev.c', 'commands/dev_cell.c', 'commands/dev_ports.c', 'commands/dev_tls.c', 'commands/rejoin.c', 'commands/init.c',
         'commands/join.c', 'commands/access_timeout.c', 'commands/reload.c', 'commands/rescue.c',
         'commands/restore.c', 'commands/run.c', 'commands/run_check.c', 'config/run_settings.c',
-        'commands/sandbox.c', 'commands/service_user.c', 'commands/verify.c'),
+        'commands/sandbox.c', 'commands/service_user.c', 'commands/verify.c', 'commands/version.c'),
   blank_host_sources,
   gateway_sources, files('commands/gateway.c', 'commands/process.c'),
   files('replica/common/state.c', 'replica/common/threads.c', 'replica/resources/resources.c'),
@@ -68,5 +68,5 @@ chubbyd_exe = executable('chubbyd',
   dependencies: [audit_dep, blank_dep, board_dep, clock_watch_dep, half_closed_dep, import_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
                  threads_dep, cell_link_dep, zookeeper_dep, chubby_admin_dep, pki_dep, memory_limit_dep,
                  http_parse_dep],
-  install: true)
+  install: true, install_rpath: ':'.join(grpc_dirs))
 install_man('chubbyd.8', 'chubbyd-gateway.8', 'chubbyd-import-zookeeper.8')

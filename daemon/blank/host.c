@@ -392,6 +392,7 @@ static enum error open_all(struct host *h, char **ret_trouble)
 		.listen_peer = h->listen_peer,
 		.tls = c->tls,
 		.tls_peer = c->tls_peer,
+		.tls_refuse_in_handshake = c->tls_refuse_in_handshake,
 		.insecure_plaintext_beyond_loopback = c->insecure_plaintext_beyond_loopback,
 		.lease_ns = c->lease_ms * NS_PER_MS,
 	};

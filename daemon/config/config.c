@@ -118,6 +118,7 @@ static const struct setting settings[] = {
 	TEXT("new-cell", new_cell, .check = cell_name_trouble),
 	TEXT("tls", tls),
 	TEXT("tls-peer", tls_peer),
+	FLAG("tls-refuse-in-handshake", tls_refuse_in_handshake),
 	NUMBER("lease-ms", lease_ms),
 	NUMBER("heartbeat-ms", heartbeat_ms),
 	NUMBER("drift-ppm", drift_ppm),
@@ -207,6 +208,11 @@ enum error config_check(const struct config *c, char **ret_trouble)
 			"--%s is set and --%s is not: encrypt both ports or neither, since whoever "
 			"reaches the one in plaintext may do anything. See docs/security.md",
 			c->tls != NULL ? "tls" : "tls-peer", c->tls != NULL ? "tls-peer" : "tls");
+		return ERROR_INVALID_ARGUMENT;
+	}
+	if (c->tls_refuse_in_handshake && c->tls == NULL) {
+		*ret_trouble = mem_strdup("tls-refuse-in-handshake has no effect without TLS: set "
+					  "tls and tls-peer too. See docs/security.md");
 		return ERROR_INVALID_ARGUMENT;
 	}
 	if (c->lease_ms < CONFIG_LEASE_MIN_MS || c->lease_ms > CONFIG_LEASE_MAX_MS) {

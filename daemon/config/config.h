@@ -68,6 +68,7 @@ struct config {
 	int64_t stop_wait_s;   /* how long SIGTERM may wait for the quorum; 0: it does not wait */
 	bool trust_last_write; /* a torn last write counts as never acknowledged */
 	bool distrust_disk;    /* a power cut may cost what the disk reported as durable */
+	bool tls_refuse_in_handshake;            /* for clients without an accepted certificate */
 	bool insecure_plaintext_beyond_loopback; /* for all ports */
 	bool plaintext_web_beyond_loopback;      /* for the web pages alone */
 	bool core_files;                         /* allowed although there are keys */

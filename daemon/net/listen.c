@@ -17,8 +17,6 @@
 
 /* A silent DNS server must not keep a replica from its start for long; /etc/hosts costs nothing. */
 #define LOOKUP_TIMEOUT_S 5
-/* Is returned beside errnos, and is none of them. */
-#define CERTIFICATES_REFUSED (-1)
 
 __attribute__((format(printf, 3, 4))) static enum error refuse(char **ret_trouble, enum error e,
 							       const char *format, ...)
@@ -64,10 +62,10 @@ static int listen_own(struct server *s, const struct names_place *p)
 	return 0;
 }
 
-/* Makes gRPC listen. Returns 0, or the errno that says why not, or CERTIFICATES_REFUSED. */
+/* Makes gRPC listen. Returns 0, or the errno that says why not. */
 static int listen_grpc(struct server *s, const struct names_place *p, struct peer_tls *tls)
 {
-	struct names_place bound = *p, six = v6_beside(p);
+	struct names_place six = v6_beside(p);
 	grpc_server_credentials *credentials;
 	char text[PLACE_TEXT_BYTES];
 	int beside = -1, code = 0, port;
@@ -92,14 +90,16 @@ static int listen_grpc(struct server *s, const struct names_place *p, struct pee
 		code = place_listen(p, false, &beside);
 		if (code == 0)
 			close(beside);
-		if (code == 0 && peer_tls_is_on(tls))
-			return CERTIFICATES_REFUSED;
 		return code != 0 ? code : EADDRINUSE; /* it was, a moment ago */
 	}
 	s->port = port;
+#ifdef GRPC_IS_OLD
+	struct names_place bound = *p;
+
 	place_set_port(&bound, (uint16_t)port);
 	listener_watch_init(&s->watches[s->watch_count++], (struct sockaddr *)&bound.address,
 			    bound.size, peer_tls_is_on(tls));
+#endif
 	return 0;
 }
 
@@ -142,11 +142,6 @@ static enum error bind_all(struct net *n, struct server *s, const char *purpose,
 	}
 	if (code == 0 && s->port > 0)
 		return ERROR_OK;
-	if (code == CERTIFICATES_REFUSED)
-		return refuse(ret_trouble, ERROR_UNAVAILABLE,
-			      "cannot listen for %s on %s: gRPC does not take the certificates in "
-			      "%s; with log-level = debug the log has its reason",
-			      purpose, text, tls_port_directory(n->tls, TLS_PEERS));
 	if (code == 0)
 		return refuse(ret_trouble, ERROR_UNAVAILABLE,
 			      "cannot listen for %s on %s: %s; if this machine has another address "

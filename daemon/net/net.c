@@ -3,10 +3,10 @@
 #include "support/log.h"
 #include "net/clients/clients.h"
 #include "net/accept/connections.h"
+#include "net/compat/compat.h"
 #include "net/peers/peers.h"
 #include "net/server.h"
 
-#include <grpc/support/log.h>
 #include <grpc/support/time.h>
 #include <signal.h>
 
@@ -163,14 +163,6 @@ void net_counters(const struct net *n, struct net_counters *ret_counters)
 
 /* ---- opening and closing -------------------------------------------------------------------- */
 
-/* Keeps gRPC's own words for people who debug it. What operators should know of is written in plain
- * words. */
-static void log_of_grpc(gpr_log_func_args *args)
-{
-	log_debug("grpc: %s", args->message);
-	refused_handshakes_hear(args->message);
-}
-
 /* The replica's thread takes them over when it wakes up. */
 static void certificates_changed(void *context)
 {
@@ -185,11 +177,9 @@ static struct net *net_alloc(const struct net_config *config)
 	n->borrowed_flat = grpc_empty_slice();
 	arena_init(&n->arena, ARENA_MAX_BYTES);
 	buffer_init(&n->scratch, SCRATCH_MAX_BYTES);
-	n->connections = connections_new();
-	gpr_set_log_function(log_of_grpc);
 	/* gRPC's threads may still end a connection when the program ends. */
 	tls_keep_until_exit();
-	abseil_detect_no_deadlocks();
+	compat_configure(refused_handshakes_hear);
 	peer_tls_obey_system();
 	grpc_init();
 	n->queue = grpc_completion_queue_create_for_next(NULL);

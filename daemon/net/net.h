@@ -60,6 +60,8 @@ struct net_config {
 	/* Directories with tls.crt, tls.key and ca.crt, for the port of clients and that of peers;
 	 * NULL: plaintext. */
 	const char *tls, *tls_peer;
+	/* Clients without an accepted certificate fail the handshake, and never reach gRPC. */
+	bool tls_refuse_in_handshake;
 	const char *listen_unix; /* a UNIX socket for clients of this machine; NULL: none */
 	/* In plaintext only loopback addresses are accepted, unless this is set. */
 	bool insecure_plaintext_beyond_loopback;
@@ -218,6 +220,9 @@ bool net_certificate_ends(const struct net *n, bool peers, int64_t *ret_left_s);
 char *net_certificate_notice(const struct net *n);
 /* Whether the canary.crt of either port is invalid. */
 bool net_issuer_is_broken(const struct net *n);
+
+/* Describes the gRPC library that is loaded, as in "1.51 (core 29.0.0)". The caller frees it. */
+char *net_grpc_version(void);
 
 struct net_counters {
 	uint64_t requests, replies, pushes, malformed;

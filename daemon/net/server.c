@@ -2,6 +2,7 @@
 
 #include "net/clients/clients.h"
 #include "net/accept/connections.h"
+#include "net/compat/compat.h"
 #include "net/queue/payload.h"
 #include "net/peers/peers.h"
 #include "wire/lanes.h"
@@ -12,7 +13,9 @@
 /* Time for what gRPC does before a client's first call. The TLS handshake has its own timeout: see
  * tls.h. */
 #define GREETING_TIMEOUT_MS 5000
+#define CLIENT_PING_TIMEOUT_MS 10000
 #define CLIENT_STREAMS_PER_CONNECTION 4096
+#define PENDING_CALLS_MAX (1 << 18)
 #define PEER_STREAMS_PER_CONNECTION 8
 /* Calls waiting at gRPC for each way in, so that a burst finds them ready. */
 #define ARMED_UNARY 64
@@ -97,6 +100,11 @@ static grpc_server *server_create_clients(struct net *n)
 		net_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, CLIENT_STREAMS_PER_CONNECTION),
 		net_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)WIRE_LANES_MAX_BYTES),
 		net_arg(GRPC_ARG_MAX_METADATA_SIZE, METADATA_MAX_BYTES),
+		net_arg(COMPAT_ARG_ABSOLUTE_MAX_METADATA_SIZE, METADATA_MAX_BYTES),
+		/* Newer versions cancel calls once a thousand are waiting for the replica's thread.
+		 * That happens in a failover, and includes KeepAlives. */
+		net_arg(COMPAT_ARG_MAX_PENDING_REQUESTS, PENDING_CALLS_MAX),
+		net_arg(COMPAT_ARG_MAX_PENDING_REQUESTS_HARD_LIMIT, PENDING_CALLS_MAX),
 		net_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, GREETING_TIMEOUT_MS),
 		/* Bandwidth probes double the cost of a small message. */
 		net_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
@@ -105,7 +113,7 @@ static grpc_server *server_create_clients(struct net *n)
 		net_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
 		net_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
 		net_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
-		net_arg(GRPC_ARG_ENABLE_DEADLINE_CHECKS, 0),
+		net_arg(COMPAT_ARG_DEADLINE_CHECKS, 0),
 		net_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, 256 * 1024),
 		/* A megabyte that unpacks to a gigabyte is no request: compression is refused. */
 		net_arg(GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET,
@@ -113,7 +121,8 @@ static grpc_server *server_create_clients(struct net *n)
 		/* Pings find clients that vanished; clients may ping too, to find a stopped
 		 * replica. */
 		net_arg(GRPC_ARG_KEEPALIVE_TIME_MS, 60000),
-		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 10000),
+		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, CLIENT_PING_TIMEOUT_MS),
+		net_arg(COMPAT_ARG_PING_TIMEOUT_MS, CLIENT_PING_TIMEOUT_MS),
 		net_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
 		net_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
 		net_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 300),
@@ -131,12 +140,13 @@ static grpc_server *server_create_peers(struct net *n)
 		net_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, PEER_STREAMS_PER_CONNECTION),
 		net_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, PEER_RECEIVE_MAX_BYTES),
 		net_arg(GRPC_ARG_MAX_METADATA_SIZE, METADATA_MAX_BYTES),
+		net_arg(COMPAT_ARG_ABSOLUTE_MAX_METADATA_SIZE, METADATA_MAX_BYTES),
 		net_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, timeout_ms),
 		net_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
 		net_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
 		net_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
 		net_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
-		net_arg(GRPC_ARG_ENABLE_DEADLINE_CHECKS, 0),
+		net_arg(COMPAT_ARG_DEADLINE_CHECKS, 0),
 		net_arg(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, 1 << 20),
 		net_arg(GRPC_ARG_HTTP2_MAX_FRAME_SIZE, 256 * 1024),
 		net_arg(GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET,
@@ -144,6 +154,7 @@ static grpc_server *server_create_peers(struct net *n)
 		/* Peers ping each second (link.c). */
 		net_arg(GRPC_ARG_KEEPALIVE_TIME_MS, 1000),
 		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, timeout_ms),
+		net_arg(COMPAT_ARG_PING_TIMEOUT_MS, timeout_ms),
 		net_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
 		net_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
 		net_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 100),
@@ -176,11 +187,11 @@ static void server_register(struct net *n)
 }
 
 /* A client's connection over TLS is open. */
-static int client_opened(void *context, int fd, struct client_identity *client)
+static int client_opened(void *context, struct client_identity *client, int *ret_fd)
 {
 	struct net *n = context;
 
-	return connections_give(n->connections, n->client_server->grpc, fd, client);
+	return connections_give_pair(n->connections, n->client_server->grpc, client, ret_fd);
 }
 
 static void client_identified(void *context, int connection, struct client_identity *before,
@@ -191,21 +202,43 @@ static void client_identified(void *context, int connection, struct client_ident
 	connections_identify(n->connections, connection, before, now);
 }
 
+/* Where all clients are anonymous, no name can grant anything, so a failed check does not
+ * matter. */
+static enum error connections_open(struct net *n, const struct net_config *config,
+				   char **ret_trouble)
+{
+	enum connection_naming naming = NAMING_BY_ADDRESS;
+	char *trouble = NULL;
+	const enum error e = connection_naming_check(&naming, &trouble);
+
+	if (e != ERROR_OK && (config->tls != NULL || config->listen_unix != NULL)) {
+		*ret_trouble = trouble;
+		return e;
+	}
+	free(trouble);
+	n->connections = connections_new(naming);
+	return ERROR_OK;
+}
+
 enum error server_open(struct net *n, const struct net_config *config, char **ret_trouble)
 {
 	bool beyond_loopback = config->insecure_plaintext_beyond_loopback;
 	bool clients_anywhere = beyond_loopback || config->tls != NULL;
 	bool peers_anywhere = beyond_loopback || config->tls_peer != NULL;
 	const struct tls_callbacks callbacks = {n, client_opened, client_identified};
-	enum error e;
+	enum error e = connections_open(n, config, ret_trouble);
 
+	if (e != ERROR_OK)
+		return e;
 	n->client_server = mem_zalloc(sizeof(*n->client_server));
+	n->client_server->has_identities = config->tls != NULL || config->listen_unix != NULL;
 	n->peer_server = mem_zalloc(sizeof(*n->peer_server));
 	n->methods = mem_zalloc(sizeof(*n->methods));
 	n->client_server->grpc = server_create_clients(n);
 	n->peer_server->grpc = server_create_peers(n);
 	if (config->tls != NULL)
-		n->client_server->tls = tls_acceptor_new(n->tls, &callbacks);
+		n->client_server->tls = tls_acceptor_new(n->tls, config->tls_refuse_in_handshake,
+							 &callbacks);
 	if (config->tls == NULL || config->listen_unix != NULL)
 		n->client_server->plain = plain_acceptor_new(n->connections);
 	e = server_listen(n, n->client_server, "clients", config->listen_client, clients_anywhere,
@@ -278,8 +311,10 @@ static void free_one(struct server *s)
 	/* After gRPC has closed its ends: its last answers are on their way here. */
 	tls_acceptor_free(s->tls);
 	plain_acceptor_free(s->plain);
+#ifdef GRPC_IS_OLD
 	while (s->watch_count > 0)
 		listener_watch_release(&s->watches[--s->watch_count]);
+#endif
 	free(s);
 }
 
@@ -302,30 +337,21 @@ int net_peer_port(const struct net *n)
 
 /* ---- how they are --------------------------------------------------------------------------- */
 
-static int64_t watch_one(struct server *s, int64_t now_ns, bool *failed)
-{
-	int64_t due_ns = TIME_NEVER;
-
-	for (uint32_t i = 0; i < s->watch_count; i++) {
-		due_ns = time_earlier(due_ns, listener_watch_tick(&s->watches[i], now_ns));
-		*failed = *failed || s->watches[i].failed;
-	}
-	return due_ns;
-}
-
 int64_t server_watch(struct net *n, int64_t now_ns)
 {
-	bool failed = false;
-	int64_t due_ns;
+	int64_t due_ns = TIME_NEVER;
+#ifdef GRPC_IS_OLD
+	struct server *s = n->peer_server;
 
 	if (n->draining || n->closing || n->listener_failed)
 		return TIME_NEVER;
-	due_ns = time_earlier(watch_one(n->client_server, now_ns, &failed),
-			      watch_one(n->peer_server, now_ns, &failed));
-	if (failed) {
-		n->listener_failed = true;
-		net_emit(n, NET_LISTENER_FAILED);
+	for (uint32_t i = 0; i < s->watch_count; i++) {
+		due_ns = time_earlier(due_ns, listener_watch_tick(&s->watches[i], now_ns));
+		n->listener_failed = n->listener_failed || s->watches[i].failed;
 	}
+	if (n->listener_failed)
+		net_emit(n, NET_LISTENER_FAILED);
+#endif
 	return due_ns;
 }
 

@@ -3,7 +3,6 @@
  *
  *   net.c     takes completions and turns them into events; begins and ends everything
  *   server.c  creates and stops the servers; listen.c makes them listen
- *   abseil.c  the library with gRPC's mutexes
  */
 #ifndef CHUBBY_NET_SERVER_H
 #define CHUBBY_NET_SERVER_H
@@ -30,10 +29,5 @@ void server_count_tls(const struct net *n, struct net_counters *counters);
  * the message that the caller frees. INVALID_ARGUMENT, UNAVAILABLE. */
 MUST_USE enum error server_listen(struct net *n, struct server *s, const char *purpose,
 				  const char *address, bool beyond_loopback, char **ret_trouble);
-
-/* ---- abseil.c ------------------------------------------------------------------------------- */
-
-/* To be called before gRPC begins. Elsewhere than on Debian there is nothing to do. */
-void abseil_detect_no_deadlocks(void);
 
 #endif

@@ -262,6 +262,7 @@ static bool start_net(struct replica *r)
 		.tls = r->config->tls,
 		.listen_unix = r->config->listen_unix,
 		.tls_peer = r->config->tls_peer,
+		.tls_refuse_in_handshake = r->config->tls_refuse_in_handshake,
 		.insecure_plaintext_beyond_loopback = r->config->insecure_plaintext_beyond_loopback,
 		.lease_ns = r->config->lease_ms * NS_PER_MS,
 	};
@@ -374,6 +375,16 @@ static bool await_former_clients(struct replica *r)
 	return true;
 }
 
+/* Operators need both facts to know which advisories apply. */
+static void report_grpc(const struct replica *r)
+{
+	char *version = net_grpc_version();
+
+	log_info("gRPC %s, tls-refuse-in-handshake = %s", version,
+		 r->config->tls_refuse_in_handshake ? "yes" : "no");
+	free(version);
+}
+
 /* ---- all of it ------------------------------------------------------------------------------ */
 
 bool replica_start(struct replica *r)
@@ -431,6 +442,7 @@ bool replica_start(struct replica *r)
 		return false;
 	}
 	report_address(r);
+	report_grpc(r);
 	worker_start(&r->reader, replica_reader_main, r);
 	worker_start(&r->snapshots, replica_snapshots_main, r);
 	r->backups = backups_start(r);

@@ -441,3 +441,5 @@ void store_close(struct store *s)
 	close(s->lock_fd);
 	free_store(s);
 }
+
+const char *const store_sqlite_version = sqlite3_version;

@@ -438,6 +438,9 @@ struct store_counters {
 };
 void store_counters(struct store *s, struct store_counters *ret_counters);
 
+/* The version of the library that is loaded. */
+extern const char *const store_sqlite_version;
+
 /* Waits for what is queued (unless the store failed), stops the threads and closes the files. It
  * drops references that a failure left inside, so call it on the replica's thread, or after that
  * thread has ended. */

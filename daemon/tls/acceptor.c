@@ -173,13 +173,14 @@ static void *acceptor_main(void *argument)
 
 /* ---- from other threads --------------------------------------------------------------------- */
 
-struct tls_acceptor *tls_acceptor_new(struct tls_ports *ports,
+struct tls_acceptor *tls_acceptor_new(struct tls_ports *ports, bool refuses_in_handshake,
 				      const struct tls_callbacks *callbacks)
 {
 	struct tls_acceptor *a = mem_zalloc(sizeof(*a));
 	struct epoll_event event = {.events = EPOLLIN, .data.ptr = a};
 
 	a->ports = ports;
+	a->refuses_in_handshake = refuses_in_handshake;
 	a->callbacks = *callbacks;
 	a->throttles_due_ns = TIME_NEVER;
 	a->epoll = epoll_create1(EPOLL_CLOEXEC);

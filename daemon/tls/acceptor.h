@@ -25,6 +25,7 @@
 
 struct tls_acceptor {
 	struct tls_ports *ports;
+	bool refuses_in_handshake;
 	struct tls_callbacks callbacks;
 	int epoll, wake;
 	int listeners[NAMES_PLACES_MAX];
@@ -74,17 +75,22 @@ void tls_acceptor_renew(struct tls_acceptor *a);
 bool tls_handshake_begin(struct tls_acceptor *a, struct tls_connection *c);
 /* Writes to the log why a handshake failed, after what OpenSSL said last. */
 void tls_handshake_log_failure(struct tls_acceptor *a, const struct tls_connection *c);
+/* Writes to the log why a connection is refused. */
+void tls_connection_log_refusal(struct tls_acceptor *a, const struct tls_connection *c,
+				const char *reason);
 /* Identifies the client and opens the connection. False: it is to be closed. */
 bool tls_handshake_end(struct tls_acceptor *a, struct tls_connection *c);
 
 /* ---- identify.c ----------------------------------------------------------------------------- */
 
-/* Returns the identity of the client, by the certificate that it showed. The caller owns it. */
+/* Returns the identity of the client, by the certificates that it showed; NULL: it showed none. The
+ * caller owns the identity. */
 struct client_identity *tls_connection_identity(struct tls_acceptor *a,
-						const struct tls_connection *c);
+						const struct tls_connection *c, X509 *own,
+						STACK_OF(X509) * others);
 /* Identifies the client again if its identity is out of date. To be called before anything that the
- * client sent is passed on. */
-void tls_connection_identify(struct tls_acceptor *a, struct tls_connection *c);
+ * client sent is passed on. False: the connection is to be closed instead. */
+bool tls_connection_identify(struct tls_acceptor *a, struct tls_connection *c);
 /* Tells the other side that the connection has ended: soon if its client was served, since what it
  * sent last may still be on its way, and else at once. */
 void tls_connection_forget(struct tls_acceptor *a, struct tls_connection *c);

@@ -156,6 +156,7 @@ void tls_connection_free(struct tls_acceptor *a, struct tls_connection *c)
 	if (c->plain.fd >= 0)
 		close(c->plain.fd);
 	SSL_free(c->ssl);
+	free(c->refusal);
 	buffer_release(&c->to_client);
 	buffer_release(&c->to_plain);
 	buffer_release(&c->received);
@@ -257,8 +258,8 @@ static bool pass_decrypted(struct tls_acceptor *a, struct tls_connection *c, int
 		COUNT(a, closed, 1);
 		return false; /* an open one would use up the rate of the client's others */
 	}
-	tls_connection_identify(a, c);
-	return send_bytes(a, &c->plain, &c->to_plain, &c->to_plain_sent,
+	return tls_connection_identify(a, c) &&
+	       send_bytes(a, &c->plain, &c->to_plain, &c->to_plain_sent,
 			  (struct bytes){a->decrypted, size}) != SENT_FAILED;
 }
 

@@ -31,7 +31,8 @@ struct tls_connection {
 	struct connection_socket client, plain;
 	int number;                       /* from opened(), while `identity` is set */
 	struct client_identity *identity; /* owned; NULL before the handshake is over */
-	uint32_t authorities;             /* a->authorities when it was identified */
+	char *refusal; /* owned; why its certificate failed the handshake; NULL: it did not */
+	uint32_t authorities; /* a->authorities when it was identified */
 
 	SSL *ssl; /* NULL before its first turn */
 	struct tls_wire wire;

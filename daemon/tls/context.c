@@ -127,10 +127,9 @@ static char *text_of(BIO *b)
 	return text;
 }
 
-void tls_shown_certificates(SSL *ssl, char **ret_certificate, char **ret_others)
+void tls_certificates_text(X509 *own, STACK_OF(X509) * others, char **ret_certificate,
+			   char **ret_others)
 {
-	X509 *own = SSL_get0_peer_certificate(ssl);
-	STACK_OF(X509) *others = SSL_get_peer_cert_chain(ssl);
 	BIO *first = BIO_new(BIO_s_mem()), *rest = BIO_new(BIO_s_mem());
 
 	/* A certificate that OpenSSL reads and cannot write, if there is such a thing, counts as

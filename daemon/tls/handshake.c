@@ -7,8 +7,26 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
-#include <unistd.h>
+
+/* Verifies a certificate during the handshake. The error chooses the alert that the client gets. */
+static int verify_in_handshake(X509_STORE_CTX *shown, void *context)
+{
+	const SSL *ssl = X509_STORE_CTX_get_ex_data(shown, SSL_get_ex_data_X509_STORE_CTX_idx());
+	struct tls_connection *c = SSL_get_app_data(ssl);
+	X509 *own = X509_STORE_CTX_get0_cert(shown);
+	struct client_identity *i = tls_connection_identity(context, c, own,
+							    X509_STORE_CTX_get0_untrusted(shown));
+
+	if (i->refusal != NULL && c->refusal == NULL) {
+		const bool has_expired = X509_cmp_current_time(X509_get0_notAfter(own)) < 0;
+
+		c->refusal = mem_strdup(i->refusal);
+		X509_STORE_CTX_set_error(shown, has_expired ? X509_V_ERR_CERT_HAS_EXPIRED
+							    : X509_V_ERR_CERT_REJECTED);
+	}
+	client_identity_unref(i);
+	return c->refusal == NULL;
+}
 
 void tls_acceptor_renew(struct tls_acceptor *a)
 {
@@ -20,6 +38,11 @@ void tls_acceptor_renew(struct tls_acceptor *a)
 		return;
 	}
 	context = tls_context_new(newest);
+	if (context != NULL && a->refuses_in_handshake) {
+		SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
+				   NULL);
+		SSL_CTX_set_cert_verify_callback(context, verify_in_handshake, a);
+	}
 	if (context != NULL) {
 		SSL_CTX_free(a->context);
 		a->context = context;
@@ -39,21 +62,17 @@ bool tls_handshake_begin(struct tls_acceptor *a, struct tls_connection *c)
 		return false;
 	c->wire.out = &a->out;
 	c->ssl = tls_session_new(a->context, &c->wire);
-	if (c->ssl == NULL)
-		tls_handshake_log_failure(a, c);
-	return c->ssl != NULL;
+	if (c->ssl != NULL && SSL_set_app_data(c->ssl, c) == 1)
+		return true;
+	tls_handshake_log_failure(a, c);
+	return false;
 }
 
-void tls_handshake_log_failure(struct tls_acceptor *a, const struct tls_connection *c)
+void tls_connection_log_refusal(struct tls_acceptor *a, const struct tls_connection *c,
+				const char *reason)
 {
-	char openssl[128], line[256];
-	const char *reason;
+	char line[512];
 
-	tls_last_error(openssl, sizeof(openssl));
-	COUNT(a, failed_handshakes, 1);
-	reason = tls_plain_reason(openssl);
-	if (reason == NULL)
-		reason = openssl;
 	/* The limit counts by address: another port each time is no other client. */
 	snprintf(line, sizeof(line), "%.*s: %s", (int)(strrchr(c->address, ':') - c->address),
 		 c->address, reason);
@@ -62,16 +81,25 @@ void tls_handshake_log_failure(struct tls_acceptor *a, const struct tls_connecti
 			    c->address, reason);
 }
 
-/* Gives the plain end of the connection to net. */
-static int open_plain(struct tls_acceptor *a, int fd, struct client_identity *i)
+void tls_handshake_log_failure(struct tls_acceptor *a, const struct tls_connection *c)
+{
+	char openssl[128];
+	const char *reason;
+
+	tls_last_error(openssl, sizeof(openssl));
+	COUNT(a, failed_handshakes, 1);
+	reason = c->refusal != NULL ? c->refusal : tls_plain_reason(openssl);
+	tls_connection_log_refusal(a, c, reason != NULL ? reason : openssl);
+}
+
+/* Asks net for the plain end of the connection. */
+static int open_plain(struct tls_acceptor *a, struct client_identity *i, int *ret_fd)
 {
 	int number = -1;
 
 	pthread_mutex_lock(&a->opening);
 	if (!atomic_load(&a->stopped))
-		number = a->callbacks.opened(a->callbacks.context, fd, i);
-	else
-		close(fd);
+		number = a->callbacks.opened(a->callbacks.context, i, ret_fd);
 	pthread_mutex_unlock(&a->opening);
 	return number;
 }
@@ -92,28 +120,25 @@ static bool count_for_client(struct tls_acceptor *a, struct tls_connection *c,
 
 bool tls_handshake_end(struct tls_acceptor *a, struct tls_connection *c)
 {
-	struct client_identity *i = tls_connection_identity(a, c);
-	int pair[2];
+	struct client_identity *i = tls_connection_identity(a, c, SSL_get0_peer_certificate(c->ssl),
+							    SSL_get_peer_cert_chain(c->ssl));
 
-	if (!count_for_client(a, c, i)) {
+	c->number = -1;
+	/* The certificate may have been refused since it was verified in the handshake. */
+	if (i->refusal != NULL && a->refuses_in_handshake)
+		tls_connection_log_refusal(a, c, i->refusal);
+	else if (!count_for_client(a, c, i))
 		COUNT(a, closed, 1);
-		client_identity_unref(i);
-		return false;
-	}
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0) {
-		client_identity_unref(i);
-		return false;
-	}
-	c->plain.fd = pair[0];
-	c->plain.writable = true;
-	connection_socket_watch(a, &c->plain, EPOLL_CTL_ADD);
-	tls_connection_set_state(a, c, CONNECTION_OPEN);
-	COUNT(a, handshakes, 1);
-	c->number = open_plain(a, pair[1], i);
+	else
+		c->number = open_plain(a, i, &c->plain.fd);
 	if (c->number < 0) {
 		client_identity_unref(i);
 		return false;
 	}
+	c->plain.writable = true;
+	connection_socket_watch(a, &c->plain, EPOLL_CTL_ADD);
+	tls_connection_set_state(a, c, CONNECTION_OPEN);
+	COUNT(a, handshakes, 1);
 	c->identity = i;
 	c->authorities = a->authorities;
 	return true;

@@ -73,7 +73,8 @@ static const struct accepted_certificate *accepted_find(struct tls_acceptor *a,
 /* ---- identities ----------------------------------------------------------------------------- */
 
 struct client_identity *tls_connection_identity(struct tls_acceptor *a,
-						const struct tls_connection *c)
+						const struct tls_connection *c, X509 *own,
+						STACK_OF(X509) * chain)
 {
 	int64_t now_unix_s = clock_wall_unix_ms() / 1000;
 	char *certificate, *others;
@@ -81,7 +82,7 @@ struct client_identity *tls_connection_identity(struct tls_acceptor *a,
 	struct client_identity *i;
 	struct client_verdict v;
 
-	tls_shown_certificates(c->ssl, &certificate, &others);
+	tls_certificates_text(own, chain, &certificate, &others);
 	known = accepted_find(a, certificate, now_unix_s);
 	if (known != NULL) {
 		i = client_identity_new(known->principal, c->address, NULL, known->until_unix_s);
@@ -103,17 +104,22 @@ struct client_identity *tls_connection_identity(struct tls_acceptor *a,
 	return i;
 }
 
-void tls_connection_identify(struct tls_acceptor *a, struct tls_connection *c)
+bool tls_connection_identify(struct tls_acceptor *a, struct tls_connection *c)
 {
 	struct client_identity *before = c->identity;
 
 	if (c->authorities == a->authorities &&
 	    clock_wall_unix_ms() / 1000 <= before->valid_until_unix_s)
-		return;
-	c->identity = tls_connection_identity(a, c);
+		return true;
+	c->identity = tls_connection_identity(a, c, SSL_get0_peer_certificate(c->ssl),
+					      SSL_get_peer_cert_chain(c->ssl));
 	c->authorities = a->authorities;
 	a->callbacks.identified(a->callbacks.context, c->number, before, c->identity);
 	client_identity_unref(before);
+	if (c->identity->refusal == NULL || !a->refuses_in_handshake)
+		return true;
+	tls_connection_log_refusal(a, c, c->identity->refusal);
+	return false;
 }
 
 static void forget(struct tls_acceptor *a, int number, struct client_identity *i)

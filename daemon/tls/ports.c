@@ -14,6 +14,11 @@ void tls_keep_until_exit(void)
 	(void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
 }
 
+const char *tls_openssl_version(void)
+{
+	return OpenSSL_version(OPENSSL_FULL_VERSION_STRING);
+}
+
 bool tls_system_wants_newest(void)
 {
 	SSL_CTX *c = SSL_CTX_new(TLS_server_method());

@@ -13,6 +13,7 @@ const char *tls_plain_reason(const char *message)
 		{"packet length too long", "it does not speak TLS"},
 		{"unsupported protocol", "it speaks only a TLS that is too old here"},
 		{"version too low", "it speaks only a TLS that is too old here"},
+		{"peer did not return a certificate", "it showed no certificate"},
 		{"no shared cipher", "it knows no cipher that is good enough"},
 		{"alert unknown ca",
 		 "it does not know the authority of this replica's certificate"},

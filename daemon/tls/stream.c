@@ -142,7 +142,8 @@ static bool identify(struct tls_stream *t)
 	struct client_verdict v = {.until_unix_s = INT64_MAX};
 	char *certificate, *others;
 
-	tls_shown_certificates(t->ssl, &certificate, &others);
+	tls_certificates_text(SSL_get0_peer_certificate(t->ssl), SSL_get_peer_cert_chain(t->ssl),
+			      &certificate, &others);
 	if (certificate[0] != '\0')
 		verify_subject(s->credentials,
 			       &(struct certificate_chain){bytes_of_text(certificate),

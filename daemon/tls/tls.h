@@ -85,6 +85,8 @@ char *tls_ports_peer_notice(struct tls_ports *p, struct replica_id self, const c
 void tls_ports_review(struct tls_ports *p, struct replica_id self, struct bytes cell,
 		      const char *clients_at, const char *peers_at);
 
+/* Returns the version of the library that is loaded, such as "3.0.17". */
+const char *tls_openssl_version(void);
 /* Whether this machine's openssl.cnf forbids TLS 1.2. */
 bool tls_system_wants_newest(void);
 /* Returns OpenSSL's reason for the end of a handshake in plain words; NULL: a rare one. `message`
@@ -164,18 +166,19 @@ struct tls_acceptor;
 /* Both are called on the acceptor's thread, and take references of their own. */
 struct tls_callbacks {
 	void *context;
-	/* The handshake of a client is over, and `fd` is the plain end of its connection, which the
-	 * callback takes. Returns a number for the connection; -1: it cannot be served, and is
+	/* The handshake of a client is over. The callback provides the non-blocking socket for its
+	 * plaintext, and returns a number for the connection; -1: it cannot be served, and is
 	 * closed. A client that is refused gets the reason as an answer to its calls. */
-	int (*opened)(void *context, int fd, struct client_identity *identity);
+	int (*opened)(void *context, struct client_identity *identity, int *ret_fd);
 	/* The client of that connection has another identity from now on: what it sends next comes
 	 * later than this. `now` is NULL a moment after the connection has ended. */
 	void (*identified)(void *context, int connection, struct client_identity *before,
 			   struct client_identity *now);
 };
 
-/* `ports` must outlive it. */
-struct tls_acceptor *tls_acceptor_new(struct tls_ports *ports,
+/* `ports` must outlive it. With `refuses_in_handshake`, nothing that a refused client sends is
+ * passed on: its handshake fails, or its connection is closed if it was accepted before. */
+struct tls_acceptor *tls_acceptor_new(struct tls_ports *ports, bool refuses_in_handshake,
 				      const struct tls_callbacks *callbacks);
 /* Takes a socket that listens. To be called before tls_acceptor_start(). */
 void tls_acceptor_listen(struct tls_acceptor *a, int fd);

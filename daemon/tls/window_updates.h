@@ -1,8 +1,8 @@
 /*
  * window_updates: keeps back those frames of gRPC that only let a client send more, until there is
- * something else to send. gRPC gives back what a message took of the window as soon as it has read
- * the message. To send that alone would cost an encryption, a packet, and a client that wakes up
- * for nothing. Pure.
+ * something else to send. Before 1.59, gRPC gives back what a message took of the window as soon as
+ * it has read the message. To send that alone would cost an encryption, a packet, and a client that
+ * wakes up for nothing. Pure.
  *
  * A client never waits for what is kept: that is a small part of each window.
  */
@@ -24,9 +24,21 @@ struct window_updates {
 	uint8_t size, bytes[WINDOW_UPDATES_MAX_BYTES];
 };
 
+#ifdef GRPC_IS_OLD
 /* Whether the piece is kept: then nothing is to be sent now. */
 bool window_updates_keep(struct window_updates *w, const uint8_t *piece, size_t size);
 /* Moves what is kept to where it ends at `end`. Returns where it begins. */
 uint8_t *window_updates_take(struct window_updates *w, uint8_t *end);
+#else
+static inline bool window_updates_keep(struct window_updates *w, const uint8_t *piece, size_t size)
+{
+	return false;
+}
+
+static inline uint8_t *window_updates_take(struct window_updates *w, uint8_t *end)
+{
+	return end;
+}
+#endif
 
 #endif

@@ -64,7 +64,8 @@ cell_programs += {
 
 # Shims have no sanitizers: they are loaded into programs that have none, or their own, first.
 # stall_shim slows the disks of lib/gray.py; docs/testing.md says how to find races with it.
-foreach name, folder : {'clock_shim': 'programs', 'shelf_shim': 'storage', 'stall_shim': 'programs'}
+foreach name, folder : {'clock_shim': 'programs', 'peer_name_shim': 'security',
+    'shelf_shim': 'storage', 'stall_shim': 'programs'}
   cell_programs += {name: shared_library(name, folder / name + '.c',
     override_options: ['b_sanitize=none'])}
 endforeach
@@ -163,6 +164,7 @@ cell_tests = [
   ['prune',            'cell',    120, 'stall_shim'],
   ['space',            'cell',    240, ''],
   ['history',          'cell',    240, 'examples'],
+  ['identity',         'cell',    300, 'clock_shim peer_name_shim'],
   ['isolation',        'nightly', 600, ''],
   ['leftovers',        'cell',    120, 'told'],
   ['lock',             'cell',    300, ''],
@@ -233,6 +235,8 @@ cell_tests = [
   ['realtime',         'alone',   120, 'guest'],
   ['transfer',         'alone',   300, 'worker'],
 
+  ['grpc_versions',    'builds',  1800, 'clock_shim peer_name_shim', 'grpc_versions --release previous'],
+  ['grpc_versions-long', 'builds nightly', 3600, '', 'grpc_versions whole'],
   ['image',            'builds nightly', 900, 'told'],
   ['pip',              'builds nightly', 300, ''],
   ['ports',            'builds nightly', 900, ''],
@@ -368,6 +372,7 @@ if get_option('b_sanitize') != 'none'
     ['checked-gateway',         'checked', 400, '', 'gateway own_session_ends'],
     ['checked-gateway_tls',     'checked', 400, '', 'gateway_tls refusals new_files'],
     ['checked-http_gateway',    'checked', 400, '', 'http_gateway waiting bad_requests limits'],
+    ['checked-identity',        'checked', 400, '', 'identity own_identity peer_port refused_replica'],
     ['checked-lock',            'checked', 400, '', 'lock --locks 32'],
     ['checked-multi',           'checked', 400, 'several', 'multi'],
     # Python cannot load a library that has a sanitizer.

@@ -235,12 +235,11 @@ unit_tests = {
     'net_complaint': [net_dep],
     'net_flood': [net_dep],
     'net_front': [net_dep],
-    'net_hold': [tls_dep],
     'net_lane': [net_dep],
     'net_listen': [net_dep],
-    'net_listener_watch': [net_dep],
     'net_pace': [tls_dep],
     'net_peer': [net_dep],
+    'net_relay': [net_dep],
     'net_stream': [net_dep],
     'net_tls': [net_dep],
     'net_trust': [tls_dep],
@@ -267,6 +266,11 @@ unit_tests = {
     'moment': [cli_parse_dep],
   },
 }
+
+if grpc_is_old
+  unit_tests += {'net': unit_tests['net'] +
+    {'net_hold': [tls_dep], 'net_listener_watch': [net_dep]}}
+endif
 
 # Calls of the code under test that a test counts, or lets fail.
 unit_wrapped = {

@@ -3,8 +3,10 @@
  *
  *   plain_acceptor.c  the thread that accepts connections without TLS
  *   local.c           connections by a UNIX socket, which local_count.c counts
+ *   local_relay.c     passes those on, if gRPC cannot tell them apart
  *   connections.c     connections that gRPC was given, and whose they are
- *   listener_watch.c  finds out whether gRPC still listens, where it accepts by itself
+ *   naming_check.c    tests at startup that calls are attributed to the right connection
+ *   listener_watch.c  finds out whether an old gRPC still listens on the port for peers
  */
 #ifndef CHUBBY_NET_ACCEPT_H
 #define CHUBBY_NET_ACCEPT_H
@@ -22,8 +24,11 @@ struct server {
 	struct tls_acceptor *tls;
 	struct plain_acceptor *plain;
 	int port;
+	bool has_identities; /* not all clients are anonymous */
+#ifdef GRPC_IS_OLD
 	uint32_t watch_count;
 	struct listener_watch watches[NAMES_PLACES_MAX]; /* one for each address of gRPC's */
+#endif
 	bool started, stopping, stopped;
 	struct op stopped_op;
 };
@@ -60,11 +65,13 @@ void plain_acceptor_free(struct plain_acceptor *a);
 /* ---- local.c -------------------------------------------------------------------------------- */
 
 /* Listens there; local_close() closes the listener. Errors as of plain_acceptor_listen_local(). */
-MUST_USE enum error local_open(const char *path, struct local **ret_local, int *ret_listener,
-			       char **ret_trouble);
+MUST_USE enum error local_open(const char *path, struct connections *connections,
+			       struct local **ret_local, int *ret_listener, char **ret_trouble);
 /* Gives gRPC a connection that was accepted, or closes it. */
-void local_give(struct local *l, struct connections *connections, grpc_server *server, int fd);
-/* Removes the socket, and frees `l`. */
+void local_give(struct local *l, grpc_server *server, int fd);
+/* Closes the listener, and removes the socket. Open connections stay. */
 void local_close(struct local *l);
+/* To be called after that, when gRPC has closed its connections. NULL is allowed. */
+void local_free(struct local *l);
 
 #endif

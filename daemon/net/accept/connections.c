@@ -1,40 +1,103 @@
 #include "net/accept/connections.h"
 
 #include "base/check.h"
+#include "base/clock.h"
+#include "base/os/place.h"
+#include "base/table.h"
+#include "net/compat/compat.h"
 
 #include <fcntl.h>
 #include <grpc/grpc_posix.h>
-#include <grpc/grpc_security.h>
+#include <grpc/support/alloc.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/resource.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 /* New numbers begin here at most, and there are so many of them at most. */
 #define FIRST_MAX 16384
 #define COUNT_MAX 65536
-#define DESCRIPTORS_MAX (1 << 20)
+#define NAME_BYTES (8 + PLACE_TEXT_BYTES)
+#define ABSTRACT_SCHEME "unix-abstract:"
 
-struct connections {
-	atomic_uint changes;
-	pthread_mutex_t lock;                /* guards the rest */
-	int first, count, next;              /* the new numbers */
-	int descriptors;                     /* so many have an entry in the next */
-	struct client_identity **identities; /* owned; by number */
+struct connection {
+	int number;
+	struct client_identity *identity; /* owned */
+	UT_hash_handle by_number, by_name;
+	char name[];
 };
 
-struct connections *connections_new(void)
+struct connections {
+	enum connection_naming naming;
+	atomic_uint changes;
+	pthread_mutex_t lock;                   /* guards the rest */
+	int first, count, next;                 /* the new numbers */
+	struct connection *by_number, *by_name; /* owned; each is in both */
+};
+
+/* ---- the table ------------------------------------------------------------------------------ */
+
+static struct connection *find_by_number(const struct connections *c, int number)
+{
+	struct connection *one;
+
+	HASH_FIND(by_number, c->by_number, &number, sizeof(number), one);
+	return one;
+}
+
+static struct connection *find_by_name(const struct connections *c, const char *name)
+{
+	struct connection *one;
+
+	HASH_FIND(by_name, c->by_name, name, strlen(name), one);
+	return one;
+}
+
+/* NULL is allowed. */
+static void forget(struct connections *c, struct connection *one)
+{
+	if (one == NULL)
+		return;
+	CHECK(c->by_number != NULL && c->by_name != NULL);
+	HASH_DELETE(by_number, c->by_number, one);
+	HASH_DELETE(by_name, c->by_name, one);
+	client_identity_unref(one->identity);
+	free(one);
+}
+
+/* Replaces any earlier connection that had the same number or name. */
+static void remember(struct connections *c, int number, const char *name,
+		     struct client_identity *identity)
+{
+	const size_t length = strlen(name);
+	struct connection *one = mem_zalloc(sizeof(*one) + length + 1);
+
+	one->number = number;
+	one->identity = client_identity_ref(identity);
+	memcpy(one->name, name, length + 1);
+	pthread_mutex_lock(&c->lock);
+	forget(c, find_by_number(c, number));
+	forget(c, find_by_name(c, name));
+	HASH_ADD(by_number, c->by_number, number, sizeof(number), one);
+	HASH_ADD_KEYPTR(by_name, c->by_name, one->name, length, one);
+	pthread_mutex_unlock(&c->lock);
+}
+
+struct connections *connections_new(enum connection_naming naming)
 {
 	struct connections *c = mem_zalloc(sizeof(*c));
 	struct rlimit limit = {0};
-	int most;
+	int most = FIRST_MAX + COUNT_MAX;
 
 	CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0);
-	c->descriptors = limit.rlim_cur < DESCRIPTORS_MAX ? (int)limit.rlim_cur : DESCRIPTORS_MAX;
-	most = c->descriptors < FIRST_MAX + COUNT_MAX ? c->descriptors : FIRST_MAX + COUNT_MAX;
+	if (limit.rlim_cur < (rlim_t)most)
+		most = (int)limit.rlim_cur;
+	c->naming = naming;
 	c->first = most / 2 < FIRST_MAX ? most / 2 : FIRST_MAX;
 	c->count = most - c->first;
-	c->identities = mem_zalloc((size_t)c->descriptors * sizeof(c->identities[0]));
 	CHECK(pthread_mutex_init(&c->lock, NULL) == 0);
 	return c;
 }
@@ -43,18 +106,25 @@ void connections_free(struct connections *c)
 {
 	if (c == NULL)
 		return;
-	for (int i = 0; i < c->descriptors; i++)
-		client_identity_unref(c->identities[i]);
+	while (c->by_number != NULL)
+		forget(c, c->by_number);
 	pthread_mutex_destroy(&c->lock);
-	free(c->identities);
 	free(c);
 }
 
-/* Gives the socket a number that was not used for long; -1: there is none. */
+enum connection_naming connections_naming(const struct connections *c)
+{
+	return c->naming;
+}
+
+/* ---- to gRPC -------------------------------------------------------------------------------- */
+
+/* Moves the socket to a number that was not used for long; -1: there is none, and it is closed. */
 static int renumber(struct connections *c, int fd)
 {
 	int moved = -1;
 
+	pthread_mutex_lock(&c->lock);
 	for (int pass = 0; pass < 2 && moved < 0; pass++) {
 		moved = fcntl(fd, F_DUPFD_CLOEXEC, c->first + c->next);
 		if (moved >= c->first + c->count) {
@@ -66,69 +136,99 @@ static int renumber(struct connections *c, int fd)
 	}
 	if (moved >= 0)
 		c->next = (moved - c->first + 1) % c->count;
+	pthread_mutex_unlock(&c->lock);
+	close(fd);
 	return moved;
 }
 
-/* Returns the former identity, whose reference is the caller's to give up. */
-static struct client_identity *replace(struct connections *c, int number,
-				       struct client_identity *identity)
-{
-	struct client_identity *before = c->identities[number];
-
-	c->identities[number] = identity != NULL ? client_identity_ref(identity) : NULL;
-	return before;
-}
-
-static void give(grpc_server *server, int fd)
+/* `uri` is the address of the socket's other end. */
+static void give(struct connections *c, grpc_server *server, int fd, const char *uri,
+		 struct client_identity *identity)
 {
 	grpc_server_credentials *credentials = grpc_insecure_server_credentials_create();
+	char descriptor[NAME_BYTES];
 
+	snprintf(descriptor, sizeof(descriptor), "fd:%d", fd);
+	remember(c, fd, c->naming == NAMING_BY_ADDRESS ? uri : descriptor, identity);
 	grpc_server_add_channel_from_fd(server, fd, credentials);
 	grpc_server_credentials_release(credentials);
+}
+
+/* The address is random, so that it is never used again, and no other process can take it first.
+ * Nobody can connect to it, because the socket does not listen. */
+static bool bind_to_new_address(int fd, char ret_uri[NAME_BYTES])
+{
+	struct sockaddr_un a = {.sun_family = AF_UNIX};
+	const char *name = ret_uri + strlen(ABSTRACT_SCHEME);
+	uint64_t random[2];
+
+	clock_random_bytes(random, sizeof(random));
+	snprintf(ret_uri, NAME_BYTES, ABSTRACT_SCHEME "chubbyd%016" PRIx64 "%016" PRIx64, random[0],
+		 random[1]);
+	memcpy(a.sun_path + 1, name, strlen(name));
+	return bind(fd, (const struct sockaddr *)&a,
+		    (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + strlen(name))) == 0;
+}
+
+int connections_give_pair(struct connections *c, grpc_server *server,
+			  struct client_identity *identity, int *ret_own_end)
+{
+	char uri[NAME_BYTES] = "";
+	int pair[2], number = -1;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0)
+		return -1;
+	if (c->naming == NAMING_BY_DESCRIPTOR || bind_to_new_address(pair[0], uri))
+		number = renumber(c, pair[1]);
+	else
+		close(pair[1]);
+	if (number < 0) {
+		close(pair[0]);
+		return -1;
+	}
+	give(c, server, number, uri, identity);
+	*ret_own_end = pair[0];
+	return number;
 }
 
 int connections_give(struct connections *c, grpc_server *server, int fd,
 		     struct client_identity *identity)
 {
-	struct client_identity *before = NULL;
-	int number;
+	const int number = renumber(c, fd);
 
-	pthread_mutex_lock(&c->lock);
-	number = renumber(c, fd);
+	CHECK(c->naming == NAMING_BY_DESCRIPTOR);
 	if (number >= 0)
-		before = replace(c, number, identity);
-	pthread_mutex_unlock(&c->lock);
-	close(fd);
-	client_identity_unref(before);
-	if (number >= 0)
-		give(server, number);
+		give(c, server, number, "", identity);
 	return number;
 }
 
 void connections_give_plain(struct connections *c, grpc_server *server, int fd,
 			    struct client_identity *identity)
 {
-	struct client_identity *before = NULL;
+	const char *address = (const char *)identity->address.data;
+	char uri[NAME_BYTES];
 
-	if (fd < c->descriptors) {
-		pthread_mutex_lock(&c->lock);
-		before = replace(c, fd, identity);
-		pthread_mutex_unlock(&c->lock);
-	}
-	client_identity_unref(before);
-	give(server, fd);
+	CHECK(identity->principal.size == 0);
+	snprintf(uri, sizeof(uri), "%s:%s", address[0] == '[' ? "ipv6" : "ipv4", address);
+	give(c, server, fd, uri, identity);
 }
+
+/* ---- whose they are ------------------------------------------------------------------------- */
 
 void connections_identify(struct connections *c, int number, const struct client_identity *before,
 			  struct client_identity *now)
 {
-	struct client_identity *replaced = NULL;
+	struct connection *one;
 
 	pthread_mutex_lock(&c->lock);
-	if (c->identities[number] == before)
-		replaced = replace(c, number, now);
+	one = find_by_number(c, number);
+	if (one != NULL && one->identity == before && now == NULL) {
+		forget(c, one);
+	} else if (one != NULL && one->identity == before) {
+		client_identity_unref(one->identity);
+		one->identity = client_identity_ref(now);
+	}
 	pthread_mutex_unlock(&c->lock);
-	client_identity_unref(replaced);
 	if (now != NULL)
 		atomic_fetch_add(&c->changes, 1);
 }
@@ -138,17 +238,48 @@ uint32_t connections_changes(const struct connections *c)
 	return atomic_load(&c->changes);
 }
 
-struct client_identity *connections_find(struct connections *c, const char *name, int *ret_number)
+uint32_t connections_count(struct connections *c)
 {
-	struct client_identity *i = NULL;
-	int number = -1;
+	uint32_t count;
 
-	if (sscanf(name, "fd:%d", &number) == 1 && number >= 0 && number < c->descriptors) {
-		pthread_mutex_lock(&c->lock);
-		if (c->identities[number] != NULL)
-			i = client_identity_ref(c->identities[number]);
-		pthread_mutex_unlock(&c->lock);
+	pthread_mutex_lock(&c->lock);
+	count = HASH_CNT(by_number, c->by_number);
+	pthread_mutex_unlock(&c->lock);
+	return count;
+}
+
+/* Removes the percent-encoding of a URI, as in "ipv6:%5B::1%5D:40000". */
+static void percent_decode(char *uri)
+{
+	char *to = uri;
+
+	for (const char *from = uri; *from != '\0'; from++) {
+		const bool is_code = from[0] == '%' &&
+				     strspn(from + 1, "0123456789ABCDEFabcdef") >= 2;
+
+		if (is_code) {
+			*to++ = (char)strtol((const char[]){from[1], from[2], '\0'}, NULL, 16);
+			from += 2;
+		} else {
+			*to++ = *from;
+		}
 	}
-	*ret_number = number;
-	return i;
+	*to = '\0';
+}
+
+struct client_identity *connections_find(struct connections *c, grpc_call *call, int *ret_number)
+{
+	char *name = grpc_call_get_peer(call);
+	struct client_identity *identity = NULL;
+	const struct connection *one;
+
+	percent_decode(name);
+	pthread_mutex_lock(&c->lock);
+	one = find_by_name(c, name);
+	if (one != NULL)
+		identity = client_identity_ref(one->identity);
+	*ret_number = one != NULL ? one->number : -1;
+	pthread_mutex_unlock(&c->lock);
+	gpr_free(name);
+	return identity;
 }

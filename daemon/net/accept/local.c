@@ -8,6 +8,7 @@
 #include "support/log.h"
 #include "net/accept/connections.h"
 #include "net/accept/local_count.h"
+#include "net/accept/local_relay.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -24,6 +25,8 @@ struct local {
 	dev_t device;
 	ino_t inode;
 	int listener;
+	struct connections *connections;
+	struct local_relay *relay; /* owned; NULL: gRPC gets the clients' own sockets */
 	struct local_count count;
 	struct log_limit refusals;
 };
@@ -97,7 +100,22 @@ static bool is_admitted(struct local *l, const struct client_identity *client)
 	return false;
 }
 
-void local_give(struct local *l, struct connections *connections, grpc_server *server, int fd)
+/* Takes the socket. Returns the descriptor under which it stays open, or -1. */
+static int give(const struct local *l, grpc_server *server, int fd, struct client_identity *client)
+{
+	int own_end;
+
+	if (l->relay == NULL)
+		return connections_give(l->connections, server, fd, client);
+	if (connections_give_pair(l->connections, server, client, &own_end) < 0) {
+		close(fd);
+		return -1;
+	}
+	local_relay_add(l->relay, fd, own_end);
+	return fd;
+}
+
+void local_give(struct local *l, grpc_server *server, int fd)
 {
 	struct client_identity *client;
 	struct ucred user;
@@ -111,7 +129,7 @@ void local_give(struct local *l, struct connections *connections, grpc_server *s
 	}
 	client = client_identity_local(user.uid, user.pid);
 	if (is_admitted(l, client)) {
-		number = connections_give(connections, server, fd, client);
+		number = give(l, server, fd, client);
 		if (number >= 0)
 			local_count_add(&l->count, client, number, own.st_ino);
 	} else {
@@ -120,18 +138,20 @@ void local_give(struct local *l, struct connections *connections, grpc_server *s
 	client_identity_unref(client);
 }
 
-static uint32_t max_of_one_user(void)
+/* One user may have a quarter of all descriptors. */
+static uint32_t max_of_one_user(uint32_t descriptors_each)
 {
+	const uint32_t most = (uint32_t)client_limits[LIMIT_LOCAL_CONNECTIONS];
 	struct rlimit files;
+	rlim_t share;
 
 	CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
-	return files.rlim_cur / 4 < (rlim_t)client_limits[LIMIT_LOCAL_CONNECTIONS]
-		       ? (uint32_t)files.rlim_cur / 4
-		       : (uint32_t)client_limits[LIMIT_LOCAL_CONNECTIONS];
+	share = files.rlim_cur / 4 / descriptors_each;
+	return share < most ? (uint32_t)share : most;
 }
 
-enum error local_open(const char *path, struct local **ret_local, int *ret_listener,
-		      char **ret_trouble)
+enum error local_open(const char *path, struct connections *connections, struct local **ret_local,
+		      int *ret_listener, char **ret_trouble)
 {
 	struct local *l = mem_zalloc(sizeof(*l));
 	enum error e;
@@ -144,7 +164,10 @@ enum error local_open(const char *path, struct local **ret_local, int *ret_liste
 		free(l);
 		return e;
 	}
-	l->count.max = max_of_one_user();
+	l->connections = connections;
+	if (connections_naming(connections) == NAMING_BY_ADDRESS)
+		l->relay = local_relay_new();
+	l->count.max = max_of_one_user(l->relay != NULL ? 3 : 1);
 	*ret_local = l;
 	*ret_listener = l->listener;
 	return ERROR_OK;
@@ -158,6 +181,13 @@ void local_close(struct local *l)
 	/* Another process may have replaced the socket. */
 	if (lstat(l->path, &there) == 0 && there.st_dev == l->device && there.st_ino == l->inode)
 		(void)unlink(l->path);
+}
+
+void local_free(struct local *l)
+{
+	if (l == NULL)
+		return;
+	local_relay_free(l->relay);
 	local_count_release(&l->count);
 	free(l->path);
 	free(l);

@@ -253,7 +253,7 @@ static bool accept_local(struct plain_acceptor *a)
 
 	if (fd < 0)
 		return errno == EAGAIN || errno == EINTR || errno == ECONNABORTED;
-	local_give(a->local, a->connections, a->server, fd);
+	local_give(a->local, a->server, fd);
 	return true;
 }
 
@@ -430,7 +430,7 @@ enum error plain_acceptor_listen_local(struct plain_acceptor *a, const char *pat
 				       char **ret_trouble)
 {
 	CHECK(!a->started && a->local == NULL);
-	return local_open(path, &a->local, &a->local_listener, ret_trouble);
+	return local_open(path, a->connections, &a->local, &a->local_listener, ret_trouble);
 }
 
 void plain_acceptor_start(struct plain_acceptor *a, grpc_server *server)
@@ -449,9 +449,9 @@ void plain_acceptor_stop(struct plain_acceptor *a)
 		CHECK(pthread_join(a->thread, NULL) == 0);
 		a->started = false;
 	}
-	if (a->local != NULL)
+	if (a->local_listener >= 0)
 		local_close(a->local);
-	a->local = NULL;
+	a->local_listener = -1;
 	while (a->listener_count > 0)
 		close(a->polled[--a->listener_count].fd);
 	while (a->count > 0)
@@ -463,6 +463,7 @@ void plain_acceptor_free(struct plain_acceptor *a)
 	if (a == NULL)
 		return;
 	plain_acceptor_stop(a);
+	local_free(a->local);
 	close(a->stop);
 	free(a->opening);
 	free(a->waiting);

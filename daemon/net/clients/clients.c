@@ -3,7 +3,6 @@
 #include "support/log.h"
 #include "net/accept/connections.h"
 
-#include <grpc/support/alloc.h>
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
@@ -20,18 +19,17 @@
 
 struct client_identity *client_of_call(struct net *n, grpc_call *call)
 {
-	char *name = grpc_call_get_peer(call);
 	int number;
-	struct client_identity *i = connections_find(n->connections, name, &number);
+	struct client_identity *i = connections_find(n->connections, call, &number);
 
 	if (n->client_server->plain != NULL)
 		plain_acceptor_heard(n->client_server->plain, number);
-	gpr_free(name);
 	if (i != NULL)
 		return i;
-	/* With certificates, a client that is not known is refused. */
+	/* A TLS or UNIX socket client must never pass for an anonymous one. */
 	return client_identity_new("", "",
-				   n->client_server->tls != NULL ? "the connection is over" : NULL,
+				   n->client_server->has_identities ? "the connection is over"
+								    : NULL,
 				   INT64_MAX);
 }
 

@@ -365,7 +365,7 @@ static void inbound_arrived(struct net *n, struct op *op, bool ok)
 	close.data.recv_close_on_server.cancelled = &i->cancelled;
 	i->batches++;
 	net_batch(n, i->call, &close, 1, &i->closed);
-	/* Nothing is read from a peer whose certificate no authority has signed. */
+	/* The certificate may have expired or lost its authority since the handshake. */
 	refusal = peer_tls_verify(n->peers->tls, i->call, ANY_REPLICA, "", false,
 				  clock_wall_unix_ms() / 1000);
 	if (n->peers->strangers > STRANGERS_MAX)

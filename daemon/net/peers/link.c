@@ -54,22 +54,25 @@ static int link_ping_timeout_ms(const struct net *n, const struct link *l)
 	       (l->bulk ? BULK_PING_EXTRA_MS : 0);
 }
 
-static grpc_channel *link_channel(const struct net *n, const struct link *l)
+static grpc_channel *link_channel(const struct net *n, struct link *l)
 {
+	const int backoff_ms = (int)(2 * l->timeout_ns / NS_PER_MS);
 	const grpc_arg args[] = {
 		net_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
-		/* The time for an attempt to connect, the greeting of HTTP/2 included. */
-		net_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, (int)(l->timeout_ns / NS_PER_MS)),
-		net_arg(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100),
+		/* These set gRPC's own timeout for connecting, which must not end first: newer
+		 * versions would dial again at once. See link_check_timeout(). */
+		net_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, backoff_ms),
+		net_arg(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, backoff_ms),
 		net_arg(GRPC_ARG_KEEPALIVE_TIME_MS, PING_EVERY_MS),
 		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, link_ping_timeout_ms(n, l)),
+		net_arg(COMPAT_ARG_PING_TIMEOUT_MS, link_ping_timeout_ms(n, l)),
 		net_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
 		net_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
 		net_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
 		net_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
 		net_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
 		net_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
-		net_arg(GRPC_ARG_ENABLE_DEADLINE_CHECKS, 0),
+		net_arg(COMPAT_ARG_DEADLINE_CHECKS, 0),
 		net_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, 65536), /* hellos only */
 		net_arg(GRPC_ARG_ENABLE_RETRIES, 0),
 		/* Proxies that the environment names are not meant for replicas. */
@@ -85,7 +88,8 @@ static grpc_channel *link_channel(const struct net *n, const struct link *l)
 		.args = (grpc_arg *)(uintptr_t)args,
 	};
 	grpc_channel_credentials *credentials = peer_tls_channel(n->peers->tls, l->peer->replica,
-								 l->peer->resolver.address.host);
+								 l->peer->resolver.address.host,
+								 &l->dial);
 	char target[RESOLVER_TARGET_BYTES];
 	grpc_channel *channel;
 
@@ -186,6 +190,8 @@ static void link_forget_call(struct link *l)
 	l->status_text = grpc_empty_slice();
 	grpc_call_unref(l->call);
 	grpc_channel_destroy(l->channel);
+	peer_dial_unref(l->dial);
+	l->dial = NULL;
 	l->call = NULL;
 	l->channel = NULL;
 }
@@ -304,16 +310,21 @@ static void link_failed(struct net *n, struct link *l, const char *why)
 	const struct resolver *r = &l->peer->resolver;
 	int64_t now_ns = clock_now_ns();
 	char where[PLACE_TEXT_BYTES] = "";
+	const char *of_tls;
 	bool in_time;
 
 	if ((!r->is_number || l->peer->strays) && r->found.count > 0)
 		place_format(&l->place, where);
-	/* gRPC's clock is a little ahead of clock_now_ns(). */
-	in_time = now_ns - l->dialled_ns < l->timeout_ns - l->timeout_ns / 8;
+	in_time = now_ns - l->dialled_ns < l->timeout_ns;
 	if (!in_time && l->refusal == NULL)
 		l->timeout_ns = time_earlier(TIMEOUT_GROWTH * l->timeout_ns,
 					     peers_timeout_max_ns(n));
-	peer_trouble_add(&l->trouble, peer_trouble_reason(why, in_time), where);
+	of_tls = peer_dial_trouble(l->dial, in_time && l->refusal == NULL &&
+						    l->status == GRPC_STATUS_UNAVAILABLE);
+	if (of_tls == NULL && l->dial != NULL && l->status == GRPC_STATUS_UNAVAILABLE)
+		of_tls = tls_plain_reason(why);
+	peer_trouble_add(&l->trouble, of_tls != NULL ? of_tls : peer_trouble_reason(why, in_time),
+			 where);
 	if (l->untried > 0)
 		return;
 	if (r->found.count > 0 && r->found.trouble[0] != '\0')
@@ -347,7 +358,10 @@ static void link_ended(struct net *n, struct op *op, bool ok)
 		l->untried = 0;
 		l->next_place--;
 	} else if (!n->closing && !l->peer->left) {
-		link_failed(n, l, l->refusal != NULL ? l->refusal : text);
+		link_failed(n, l,
+			    l->refusal != NULL ? l->refusal
+			    : l->timed_out     ? "no answer"
+					       : text);
 	}
 	if (was_up && !l->bulk) {
 		if (!n->closing)
@@ -425,7 +439,24 @@ static void link_dial(struct net *n, struct link *l, int64_t now_ns)
 	}
 	l->untried--;
 	l->place = r->found.places[l->next_place++ % r->found.count];
+	l->timed_out = false;
+	l->connect_by_ns = now_ns + l->timeout_ns;
 	link_call(n, l);
+}
+
+/* Gives up an attempt whose connection, including the greeting of HTTP/2, is late. */
+static void link_check_timeout(struct net *n, struct link *l, int64_t now_ns)
+{
+	if (l->state != LINK_CALLING)
+		return;
+	if (now_ns >= l->connect_by_ns) {
+		l->connect_by_ns = TIME_NEVER;
+		l->timed_out = grpc_channel_check_connectivity_state(l->channel, 0) !=
+			       GRPC_CHANNEL_READY;
+		if (l->timed_out)
+			link_cancel(l);
+	}
+	n->peers->links_due_ns = time_earlier(n->peers->links_due_ns, l->connect_by_ns);
 }
 
 void link_named(struct net *n)
@@ -501,6 +532,7 @@ int64_t link_tick(struct net *n, int64_t now_ns)
 			else
 				n->peers->links_due_ns = time_earlier(n->peers->links_due_ns,
 								      l->retry_ns);
+			link_check_timeout(n, l, now_ns);
 		}
 	return n->peers->links_due_ns;
 }

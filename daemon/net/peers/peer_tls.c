@@ -3,25 +3,17 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/os/names.h"
+#include "net/peers/peer_provider.h"
 
 #include <grpc/support/string_util.h>
-#include <pthread.h>
 #include <string.h>
-
-/* An address at which gRPC listens with certificates. */
-struct served_address {
-	struct peer_tls *tls;
-	struct credentials *served; /* owned; what gRPC was given last */
-};
 
 struct peer_tls {
 	struct tls_ports *ports;
 	struct credentials
 		*credentials; /* owned; in use by the replica's thread. NULL: plaintext */
-	pthread_mutex_t lock; /* guards `served` of the next */
-	struct served_address addresses[NAMES_PLACES_MAX];
-	uint32_t address_count;
+	struct peer_provider provider;
+	bool provider_is_stale; /* it does not have `credentials` yet */
 };
 
 /* gRPC offers TLS 1.2 whatever the system wants. But it takes the ciphers for that version, and for
@@ -39,7 +31,9 @@ struct peer_tls *peer_tls_new(struct tls_ports *ports)
 
 	t->ports = ports;
 	t->credentials = tls_port_credentials(ports, TLS_PEERS);
-	CHECK(pthread_mutex_init(&t->lock, NULL) == 0);
+	if (peer_tls_is_on(t))
+		peer_provider_init(&t->provider, t->credentials,
+				   tls_port_directory(ports, TLS_PEERS));
 	return t;
 }
 
@@ -47,10 +41,9 @@ void peer_tls_free(struct peer_tls *t)
 {
 	if (t == NULL)
 		return;
-	while (t->address_count > 0)
-		credentials_unref(t->addresses[--t->address_count].served);
+	if (peer_tls_is_on(t))
+		peer_provider_release(&t->provider);
 	credentials_unref(t->credentials);
-	pthread_mutex_destroy(&t->lock);
 	free(t);
 }
 
@@ -67,140 +60,181 @@ bool peer_tls_renew(struct peer_tls *t)
 	if (before == NULL)
 		return false;
 	t->credentials = tls_port_credentials(t->ports, TLS_PEERS);
-	others = strcmp(credentials_authorities(before), credentials_authorities(t->credentials)) !=
-		 0;
+	if (t->credentials != before || t->provider_is_stale)
+		t->provider_is_stale = !peer_provider_update(&t->provider, t->credentials);
+	others = t->credentials != before && strcmp(credentials_authorities(before),
+						    credentials_authorities(t->credentials)) != 0;
 	credentials_unref(before);
 	return others;
 }
 
-/* ---- as a server ---------------------------------------------------------------------------- */
-
-/* gRPC calls this at first, and before each handshake, on any thread. */
-static grpc_ssl_certificate_config_reload_status fetch_certificates(
-	void *context, grpc_ssl_server_certificate_config **ret_config)
-{
-	struct served_address *a = context;
-	struct credentials *newest = tls_port_credentials(a->tls->ports, TLS_PEERS);
-	grpc_ssl_certificate_config_reload_status status =
-		GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_UNCHANGED;
-
-	pthread_mutex_lock(&a->tls->lock);
-	if (a->served != newest) {
-		const grpc_ssl_pem_key_cert_pair own = {credentials_key(newest),
-							credentials_certificates(newest)};
-		struct credentials *before = a->served;
-
-		a->served = newest;
-		newest = before;
-		*ret_config = grpc_ssl_server_certificate_config_create(credentials_authorities(
-										a->served),
-									&own, 1);
-		status = GRPC_SSL_CERTIFICATE_CONFIG_RELOAD_NEW;
-	}
-	pthread_mutex_unlock(&a->tls->lock);
-	credentials_unref(newest);
-	return status;
-}
-
-grpc_server_credentials *peer_tls_server(struct peer_tls *t)
-{
-	struct served_address *a;
-
-	if (!peer_tls_is_on(t))
-		return grpc_insecure_server_credentials_create();
-	CHECK(t->address_count < NAMES_PLACES_MAX);
-	a = &t->addresses[t->address_count++];
-	a->tls = t;
-	/* gRPC does not verify them, so that a refusal is an answer with a reason. */
-	return grpc_ssl_server_credentials_create_with_options(
-		grpc_ssl_server_credentials_create_options_using_config_fetcher(
-			GRPC_SSL_REQUEST_CLIENT_CERTIFICATE_BUT_DONT_VERIFY, fetch_certificates,
-			a));
-}
-
-/* ---- as a client of a peer ------------------------------------------------------------------ */
-
-/* Verifies the server of one attempt, while the handshake ends, on any thread. */
-struct dial {
-	grpc_tls_certificate_verifier_external verifier;
-	struct credentials *credentials; /* owned */
-	struct replica_id replica;
-	char host[ADDRESS_HOST_MAX_BYTES];
-};
+/* ---- verifiers, which gRPC calls on any thread while a handshake ends ----------------------- */
 
 static struct bytes bytes_if_any(const char *text)
 {
 	return text != NULL ? bytes_of_text(text) : BYTES_NONE;
 }
 
+static struct certificate_chain shown_in(const grpc_tls_custom_verification_check_request *request)
+{
+	return (struct certificate_chain){
+		.certificate = bytes_if_any(request->peer_info.peer_cert),
+		.others = bytes_if_any(request->peer_info.peer_cert_full_chain),
+	};
+}
+
+/* Returns what a verifier returns when it has decided. */
+static int verdict(const char *refusal, grpc_status_code *ret_status, char **ret_details)
+{
+	*ret_status = refusal == NULL ? GRPC_STATUS_OK : GRPC_STATUS_UNAUTHENTICATED;
+	if (refusal != NULL)
+		*ret_details = gpr_strdup(refusal);
+	return 1;
+}
+
+static void verifier_cancel(void *context, grpc_tls_custom_verification_check_request *request)
+{
+}
+
+/* gRPC itself checks only that the other side owns the key of its certificate. */
+static grpc_tls_credentials_options *options_new(const struct peer_tls *t,
+						 grpc_tls_certificate_verifier_external *external)
+{
+	grpc_tls_credentials_options *options = grpc_tls_credentials_options_create();
+	grpc_tls_certificate_verifier *verifier = grpc_tls_certificate_verifier_external_create(
+		external);
+
+	compat_provider_use(options, t->provider.grpc);
+	grpc_tls_credentials_options_set_certificate_verifier(options, verifier);
+	grpc_tls_certificate_verifier_release(verifier);
+	return options;
+}
+
+/* ---- as a server ---------------------------------------------------------------------------- */
+
+struct gate {
+	grpc_tls_certificate_verifier_external verifier;
+	struct tls_ports *ports;
+};
+
+/* Which replica the certificate belongs to is checked later, against the hello. */
+static int gate_verify(void *context, grpc_tls_custom_verification_check_request *request,
+		       grpc_tls_on_custom_verification_check_done_cb later, void *later_context,
+		       grpc_status_code *ret_status, char **ret_details)
+{
+	const struct gate *g = context;
+	const struct certificate_chain shown = shown_in(request);
+	struct credentials *newest = tls_port_credentials(g->ports, TLS_PEERS);
+	char *refusal = tls_verify_peer(newest, &shown, clock_wall_unix_ms() / 1000,
+					(struct replica_id){0}, "", false);
+	const int decided = verdict(refusal, ret_status, ret_details);
+
+	if (refusal != NULL)
+		refused_handshakes_log(refusal);
+	free(refusal);
+	credentials_unref(newest);
+	return decided;
+}
+
+grpc_server_credentials *peer_tls_server(const struct peer_tls *t)
+{
+	grpc_tls_credentials_options *options;
+	struct gate *g;
+
+	if (!peer_tls_is_on(t))
+		return grpc_insecure_server_credentials_create();
+	g = mem_zalloc(sizeof(*g));
+	g->ports = t->ports;
+	g->verifier = (grpc_tls_certificate_verifier_external){
+		.user_data = g,
+		.verify = gate_verify,
+		.cancel = verifier_cancel,
+		.destruct = free,
+	};
+	options = options_new(t, &g->verifier);
+	/* A missing certificate is left to the verifier too, which can log the reason. */
+	grpc_tls_credentials_options_set_cert_request_type(
+		options, GRPC_SSL_REQUEST_CLIENT_CERTIFICATE_BUT_DONT_VERIFY);
+	return grpc_tls_server_credentials_create(options);
+}
+
+/* ---- as a client of a peer ------------------------------------------------------------------ */
+
+struct peer_dial {
+	grpc_tls_certificate_verifier_external verifier;
+	atomic_uint references;          /* of gRPC and of the link */
+	struct credentials *credentials; /* owned */
+	struct replica_id replica;
+	char host[ADDRESS_HOST_MAX_BYTES];
+	atomic_bool is_accepted; /* the peer's certificate */
+	_Atomic(char *) refusal; /* owned; why it was not */
+};
+
 static int dial_verify(void *context, grpc_tls_custom_verification_check_request *request,
 		       grpc_tls_on_custom_verification_check_done_cb later, void *later_context,
 		       grpc_status_code *ret_status, char **ret_details)
 {
-	const struct dial *d = context;
-	const struct certificate_chain shown = {
-		.certificate = bytes_if_any(request->peer_info.peer_cert),
-		.others = bytes_if_any(request->peer_info.peer_cert_full_chain),
-	};
+	struct peer_dial *d = context;
+	const struct certificate_chain shown = shown_in(request);
 	char *refusal = tls_verify_peer(d->credentials, &shown, clock_wall_unix_ms() / 1000,
 					d->replica, d->host, true);
+	const int decided = verdict(refusal, ret_status, ret_details);
+	char *none = NULL;
 
-	*ret_status = refusal == NULL ? GRPC_STATUS_OK : GRPC_STATUS_UNAUTHENTICATED;
-	if (refusal != NULL)
-		*ret_details = gpr_strdup(refusal);
-	free(refusal);
-	return 1; /* done */
+	if (refusal == NULL)
+		atomic_store(&d->is_accepted, true);
+	else if (!atomic_compare_exchange_strong(&d->refusal, &none, refusal))
+		free(refusal);
+	return decided;
 }
 
-static void dial_cancel(void *context, grpc_tls_custom_verification_check_request *request)
+const char *peer_dial_trouble(const struct peer_dial *d, bool was_cut_off)
 {
+	const char *refusal = d != NULL ? atomic_load(&d->refusal) : NULL;
+
+	if (refusal != NULL || d == NULL || !was_cut_off || !atomic_load(&d->is_accepted))
+		return refusal;
+	return "it closed the connection at the end of the TLS handshake, so it probably refuses "
+	       "this replica's certificate; its log has the reason";
 }
 
-static void dial_free(void *context)
+void peer_dial_unref(struct peer_dial *d)
 {
-	struct dial *d = context;
-
+	if (d == NULL || atomic_fetch_sub(&d->references, 1) > 1)
+		return;
 	credentials_unref(d->credentials);
+	free(atomic_load(&d->refusal));
 	free(d);
 }
 
-grpc_channel_credentials *peer_tls_channel(const struct peer_tls *t, struct replica_id replica,
-					   const char *host)
+static void dial_destruct(void *context)
 {
-	const struct credentials *c = t->credentials;
-	grpc_tls_credentials_options *options;
-	grpc_tls_certificate_provider *provider;
-	grpc_tls_certificate_verifier *verifier;
-	grpc_tls_identity_pairs *own;
-	struct dial *d;
+	peer_dial_unref(context);
+}
 
-	if (c == NULL)
+grpc_channel_credentials *peer_tls_channel(const struct peer_tls *t, struct replica_id replica,
+					   const char *host, struct peer_dial **ret_dial)
+{
+	grpc_tls_credentials_options *options;
+	struct peer_dial *d;
+
+	*ret_dial = NULL;
+	if (!peer_tls_is_on(t))
 		return grpc_insecure_credentials_create();
-	d = mem_zalloc(sizeof(*d));
+	*ret_dial = d = mem_zalloc(sizeof(*d));
+	atomic_init(&d->references, 2);
 	d->credentials = credentials_ref(t->credentials);
 	d->replica = replica;
 	memcpy(d->host, host, strlen(host) + 1);
 	d->verifier = (grpc_tls_certificate_verifier_external){
 		.user_data = d,
 		.verify = dial_verify,
-		.cancel = dial_cancel,
-		.destruct = dial_free,
+		.cancel = verifier_cancel,
+		.destruct = dial_destruct,
 	};
-	own = grpc_tls_identity_pairs_create();
-	grpc_tls_identity_pairs_add_pair(own, credentials_key(c), credentials_certificates(c));
-	provider = grpc_tls_certificate_provider_static_data_create(credentials_authorities(c),
-								    own);
-	options = grpc_tls_credentials_options_create();
-	grpc_tls_credentials_options_set_certificate_provider(options, provider);
-	grpc_tls_credentials_options_watch_root_certs(options);
-	grpc_tls_credentials_options_watch_identity_key_cert_pairs(options);
-	/* dial_verify() does both, and can say why. */
+	options = options_new(t, &d->verifier);
 	grpc_tls_credentials_options_set_verify_server_cert(options, 0);
 	grpc_tls_credentials_options_set_check_call_host(options, 0);
-	verifier = grpc_tls_certificate_verifier_external_create(&d->verifier);
-	grpc_tls_credentials_options_set_certificate_verifier(options, verifier);
-	grpc_tls_certificate_verifier_release(verifier);
-	grpc_tls_certificate_provider_release(provider);
 	return grpc_tls_credentials_create(options);
 }
 

@@ -1,17 +1,16 @@
 /*
  * peer_tls: TLS between replicas. Here gRPC does the handshakes and encrypts, with OpenSSL
- * underneath. It takes the certificates as text, and the layer tls verifies those of peers. Two
- * more things remain that only the user of gRPC can see to: it would speak an older TLS than this
- * machine allows, and it logs failed handshakes without saying whose they were.
+ * underneath. During the handshake, the layer tls verifies the certificate of the other side, so
+ * gRPC parses nothing that a stranger sends. Two more things remain that only the user of gRPC can
+ * see to: it would speak an older TLS than this machine allows, and it does not say whose handshake
+ * has failed.
  */
 #ifndef CHUBBY_NET_PEER_TLS_H
 #define CHUBBY_NET_PEER_TLS_H
 
 #include "base/ids.h"
+#include "net/compat/compat.h"
 #include "tls/tls.h"
-
-#include <grpc/grpc.h>
-#include <grpc/grpc_security.h>
 
 struct peer_tls;
 
@@ -27,20 +26,32 @@ bool peer_tls_is_on(const struct peer_tls *t);
  * connected peers are to be verified again. */
 bool peer_tls_renew(struct peer_tls *t);
 
-/* For one address where gRPC listens: it asks for the certificates of each by itself. */
-grpc_server_credentials *peer_tls_server(struct peer_tls *t);
-/* For one attempt to dial that replica, whose address has that host. */
+/* Returns credentials that accept any certificate from the peers' authorities. */
+grpc_server_credentials *peer_tls_server(const struct peer_tls *t);
+
+/* One attempt to dial a replica. */
+struct peer_dial;
+
+/* Starts an attempt to dial that replica, whose address has that host. *ret_dial is NULL in
+ * plaintext; else the caller gives it up. */
 grpc_channel_credentials *peer_tls_channel(const struct peer_tls *t, struct replica_id replica,
-					   const char *host);
+					   const char *host, struct peer_dial **ret_dial);
+/* Returns why the attempt has failed, if the certificates tell; else NULL. `was_cut_off`: the
+ * connection ended without an answer, before the timeout. */
+const char *peer_dial_trouble(const struct peer_dial *d, bool was_cut_off);
+void peer_dial_unref(struct peer_dial *d); /* NULL is allowed */
+
 /* Verifies the other end of a call as tls_verify_peer() does. NULL as well in plaintext. */
 char *peer_tls_verify(const struct peer_tls *t, grpc_call *call, struct replica_id replica,
 		      const char *host, bool serves, int64_t now_unix_s);
 
-/* ---- refused_handshakes.c: what gRPC logs of them, for people ------------------------------- */
+/* ---- refused_handshakes.c ------------------------------------------------------------------- */
 
 /* gRPC speaks TLS at that port. */
 void refused_handshakes_watch(int port);
-/* Takes what gRPC logged, on any thread. */
+/* Logs why the handshake that is under way is refused. Any thread. */
+void refused_handshakes_log(const char *reason);
+/* Does so if a message that gRPC logged reports a failed handshake. */
 void refused_handshakes_hear(const char *message);
 
 #endif

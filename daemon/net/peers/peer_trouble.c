@@ -24,12 +24,24 @@ void peer_trouble_init(struct peer_trouble *t, int64_t least_ns)
 	*t = (struct peer_trouble){.least_ns = least_ns};
 }
 
+/* Newer versions of gRPC append the number, as in "Connection refused (111)". */
+static int length_without_errno(const char *text)
+{
+	const char *last = strrchr(text, ' ');
+	int end = 0;
+
+	if (last != NULL)
+		(void)sscanf(last, " (%*[0-9])%n", &end);
+	return (int)(end > 0 && last[end] == '\0' ? (size_t)(last - text) : strlen(text));
+}
+
 void peer_trouble_add(struct peer_trouble *t, const char *why, const char *where)
 {
+	const char *rest = why[0] != '\0' ? why + 1 : "";
 	size_t used = strlen(t->round);
 
-	snprintf(t->round + used, sizeof(t->round) - used, "%s%c%s%s%s%s", used > 0 ? "; " : "",
-		 tolower((unsigned char)why[0]), why[0] != '\0' ? why + 1 : "",
+	snprintf(t->round + used, sizeof(t->round) - used, "%s%c%.*s%s%s%s", used > 0 ? "; " : "",
+		 tolower((unsigned char)why[0]), length_without_errno(rest), rest,
 		 where[0] != '\0' ? " (" : "", where, where[0] != '\0' ? ")" : "");
 }
 

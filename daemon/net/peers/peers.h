@@ -8,7 +8,7 @@
  *   resolver.c      looks up where a peer is
  *   peer_trouble.c  why a peer is not reached, for the log
  *   joined_frame.c  which frames for a peer may be put together
- *   peer_tls.c      TLS between replicas; refused_handshakes.c
+ *   peer_tls.c      TLS between replicas; peer_provider.c, refused_handshakes.c
  *   certificates.c  what operators learn of the certificates
  */
 #ifndef CHUBBY_NET_PEERS_H
@@ -50,6 +50,7 @@ struct link {
 	bool bulk;
 	enum link_state { LINK_DOWN, LINK_CALLING, LINK_UP } state;
 	grpc_channel *channel;
+	struct peer_dial *dial; /* owned; of that channel. NULL: plaintext */
 	grpc_call *call;
 	struct op sent, received, ended;
 	uint32_t batches;
@@ -66,6 +67,8 @@ struct link {
 	int64_t round_ns;
 	int64_t backoff_ns;       /* from the start of this round to that of the next */
 	int64_t timeout_ns;       /* of an attempt */
+	int64_t connect_by_ns;    /* when that ends; TIME_NEVER: it was checked */
+	bool timed_out;           /* the attempt was given up then */
 	struct names_place place; /* dialled last, */
 	int64_t dialled_ns;       /* and when */
 	const char *refusal;      /* constant; why this replica hung up */

@@ -1,8 +1,10 @@
 /*
- * Writes to the log that gRPC refused a connection to the port for peers, before anybody hears of
- * it: the other end speaks plaintext, or an old TLS, or does not accept this replica's certificate.
- * gRPC logs OpenSSL's reason and no address. It does so while the connection is still open, so the
- * address is that of the connection which received something last.
+ * Writes to the log that a connection to the port for peers was refused in the TLS handshake.
+ *
+ * The reason comes from the verifier of certificates. Other causes, such as plaintext or an old TLS
+ * version, are known only from the log of a gRPC that passes it on. Neither has the address. The
+ * connection is still open, so the address is that of the connection which received something last.
+ * Only the log depends on this guess.
  */
 #include "net/peers/peer_tls.h"
 
@@ -94,9 +96,8 @@ static struct candidate find_connection(void)
 
 /* ---- the log -------------------------------------------------------------------------------- */
 
-static void log_refusal(const char *message)
+static void log_refusal(const char *reason)
 {
-	const char *reason = tls_plain_reason(message), *words = strrchr(message, ':');
 	char text[PLACE_TEXT_BYTES], line[REASON_BYTES + PLACE_TEXT_BYTES];
 	struct candidate c = find_connection();
 	size_t host;
@@ -107,24 +108,31 @@ static void log_refusal(const char *message)
 	place_unmap(&c.place);
 	place_format(&c.place, text);
 	host = (size_t)(strrchr(text, ':') - text);
-	if (reason == NULL)
-		reason = words != NULL ? words + 1 : message;
 	snprintf(line, sizeof(line), "%.*s: %s", (int)host, text, reason);
 	if (log_limit_allows(&refused.lines, line, clock_now_ns()))
 		log_warning("net: refused a connection of %s to the port for peers: %s", text,
 			    reason);
 }
 
-void refused_handshakes_hear(const char *message)
+void refused_handshakes_log(const char *reason)
 {
-	int64_t now_ns = clock_now_ns();
+	const int64_t now_ns = clock_now_ns();
 
-	if (strstr(message, "Handshake failed") == NULL)
-		return;
 	pthread_mutex_lock(&refused.lock);
 	if (refused.looked_ns == 0 || now_ns - refused.looked_ns >= LOOK_EVERY_NS) {
 		refused.looked_ns = now_ns;
-		log_refusal(message);
+		log_refusal(reason);
 	}
 	pthread_mutex_unlock(&refused.lock);
+}
+
+void refused_handshakes_hear(const char *message)
+{
+	const char *reason = tls_plain_reason(message), *words = strrchr(message, ':');
+
+	if (strstr(message, "Handshake failed") == NULL)
+		return;
+	if (reason == NULL)
+		reason = words != NULL ? words + 1 : message;
+	refused_handshakes_log(reason);
 }

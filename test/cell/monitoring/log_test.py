@@ -299,7 +299,7 @@ def out_of_memory_in_any_thread():
         found = []
         for thread in pathlib.Path(f"/proc/{c.pid(1)}/task").iterdir():
             with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-                found += re.findall(r"(?s)^Name:\tdefault-executo.*SigBlk:\t(\w+)",
+                found += re.findall(r"(?s)^Name:\t(?:default-executo|event_engine).*SigBlk:\t(\w+)",
                                     (thread / "status").read_text())
         return [int(mask, 16) for mask in found]
 

@@ -109,6 +109,17 @@ def moved_while_silent():
         cases.within(5, took, "a lock after the move")
 
 
+@case
+def silent_link():
+    """pings end a connection that the peer's kernel keeps open, although the peer is silent"""
+    with cells.Cell(3, tls=True, by_hand=True, lease_ms=cells.DEFAULTS) as c:
+        before = c.log(1).count("lost replica 3")
+        c.pause(3)
+        began = time.monotonic()
+        c.wait_logged(1, "lost replica 3", before + 1)
+        cases.within(4, time.monotonic() - began, "the end of the connection")
+
+
 @long_case
 def cpu_quota():
     """replicas with little spare CPU time recover from a pause that breaks their connections"""

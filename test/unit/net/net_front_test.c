@@ -130,7 +130,7 @@ static void test_resets_are_remembered(void **state)
 static void test_one_after_the_other(void **state)
 {
 	enum { MANY = 100 };
-	struct tls_acceptor *a = tls_acceptor_new(NULL, &(struct tls_callbacks){0});
+	struct tls_acceptor *a = tls_acceptor_new(NULL, false, &(struct tls_callbacks){0});
 	struct names_place from = {.size = sizeof(struct sockaddr_in)};
 	struct throttle *t = throttle_of_address(a, "10.0.0.1:1");
 	int64_t now_ns = clock_now_ns();

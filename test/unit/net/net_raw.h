@@ -14,7 +14,7 @@
 
 #include <errno.h>
 #include <grpc/byte_buffer_reader.h>
-#include <grpc/grpc.h>
+#include "net/compat/compat.h"
 #include <grpc/grpc_security.h>
 #include <grpc/support/alloc.h>
 #include <setjmp.h>

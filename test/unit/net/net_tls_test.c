@@ -72,24 +72,6 @@ static void test_refused(void **state)
 	pki_release(&wrong);
 }
 
-/* Returns the number of a connection whose client is known; -1: there is none. */
-static int known_connection(const struct world *w)
-{
-	char name[16];
-
-	for (int fd = 0; fd < 100000; fd++) {
-		struct client_identity *i;
-		int number;
-
-		snprintf(name, sizeof(name), "fd:%d", fd);
-		i = connections_find(w->f.net->connections, name, &number);
-		client_identity_unref(i);
-		if (i != NULL)
-			return number;
-	}
-	return -1;
-}
-
 /* A connection that has ended does not change who the client of a later one is, though both had the
  * same number. */
 static void test_number_used_again(void **state)
@@ -100,8 +82,10 @@ static void test_number_used_again(void **state)
 
 	open_client(w, &w->anna);
 	call_as(w, "spiffe://c/client/anna", "127.0.0.1:");
-	connections_identify(w->f.net->connections, known_connection(w), former, other);
-	connections_identify(w->f.net->connections, known_connection(w), former, NULL);
+	for (int number = 0; number < 100000; number++) {
+		connections_identify(w->f.net->connections, number, former, other);
+		connections_identify(w->f.net->connections, number, former, NULL);
+	}
 	call_as(w, "spiffe://c/client/anna", "127.0.0.1:");
 	client_identity_unref(former);
 	client_identity_unref(other);
@@ -218,10 +202,10 @@ static void expect_forgotten(struct world *w)
 {
 	int64_t end_ns = clock_now_ns() + RAW_PATIENCE_NS;
 
-	assert_int_not_equal(known_connection(w), -1);
+	assert_int_not_equal(connections_count(w->f.net->connections), 0);
 	raw_close(&w->f.client);
 	w->f.client.queue = NULL;
-	while (known_connection(w) != -1)
+	while (connections_count(w->f.net->connections) > 0)
 		assert_true(clock_now_ns() < end_ns);
 }
 

@@ -4,7 +4,7 @@
  * some thousand connections that come at once it takes most of the time of the thread that accepts
  * them.
  */
-#include "net/server.h"
+#include "net/compat/compat.h"
 
 #include <dlfcn.h>
 #include <stdio.h>
