@@ -214,7 +214,8 @@ static void test_budget_bounds_a_turn(void **state)
 	net_turn(f->net);
 	for (size_t i = 0; i < FLOOD; i++)
 		raw_unary(&f->client, &calls[i], FIND_MASTER, find_master(f, 0));
-	while (quiet < 100) {
+	while (heard < NET_TURN_BUDGET || quiet < 100) {
+		assert_true(clock_now_ns() < end_ns);
 		while (raw_poll(&f->client))
 			;
 		net_next(f->net, clock_now_ns() + NS_PER_MS, &event);
@@ -223,7 +224,6 @@ static void test_budget_bounds_a_turn(void **state)
 		net_reply(f->net, event.call, &answer);
 		assert_true(heard <= NET_TURN_BUDGET + armed);
 	}
-	assert_true(heard >= NET_TURN_BUDGET);
 	while (heard < FLOOD) {
 		event = raw_pump(&f->client, f->net);
 		heard += event.kind == NET_REQUEST;
