@@ -153,7 +153,8 @@ def settings():
                      ("config/run_settings", "commands/run", "commands/init", "commands/join",
                       "commands/dev", "commands/restore", "commands/verify"))
     there = set(re.findall(r'\{"([a-z-]+)", (?:(?:required|optional)_argument|&|NULL)', source))
-    there |= {"log-level", "version"} | set(re.findall(r'\{"([a-z-]+)", no_argument', source))
+    there |= {"log-level", "verbose", "version"}
+    there |= set(re.findall(r'\{"([a-z-]+)", no_argument', source))
     told = set(re.findall(r"\bFl -([a-z-]+)", read("daemon/chubbyd.8")))
     if len(there) < 12 or there != told:
         yield f"chubbyd.8: without {sorted(there - told)}; there is no {sorted(told - there)}"
