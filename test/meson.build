@@ -87,7 +87,8 @@ test('tidy', find_program(meson.current_source_dir() / 'tidy'),
 # Sanitizers bring checks of their own, and change these.
 if get_option('b_sanitize') == 'none' and get_option('optimization') not in ['0', 'plain']
   test('hardened', find_program(meson.current_source_dir() / 'hardened'),
-    args: [chubbyd_exe, chubby_exe, libchubby], suite: 'unit')
+    args: [chubbyd_exe, chubby_exe, libchubby], suite: 'unit',
+    env: {'GRPC_LIBRARY_DIRECTORY': ':'.join(grpc_dirs)})
 endif
 # Takes some minutes on all processors, so only `test/run --all` runs it.
 test('lint', find_program(meson.current_source_dir() / 'lint'),
