@@ -215,7 +215,7 @@ cell_tests = [
   ['storm',            'nightly', 400, 'storm'],
   ['systemd',          'cell',    180, ''],
   ['terminal',         'cell',    120, ''],
-  ['tls',              'cell',    180, 'worker'],
+  ['tls',              'cell',    180, 'clock_shim worker'],
   ['try',              'cell',    240, 'try'],
   ['tutorial',         'cell',    240, ''],
   ['two_cells',        'cell',    240, ''],
