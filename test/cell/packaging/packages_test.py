@@ -337,7 +337,7 @@ def certificate_ended():
     WORLD.on(DESK, "scp -qr tls/3/* root@10.0.0.3:/etc/chubby/tls")
     WORLD.on(MACHINES[2], "chown -R chubby: /etc/chubby/tls; systemctl start --no-block chubbyd")
     cells.wait_for("the others to refuse it", lambda: not takes_part(3) and re.search(
-        "refused the stream of a peer.*expired", log(MACHINES[0]) + log(MACHINES[1])), 30, 0.5)
+        "to the port for peers: .*expired", log(MACHINES[0]) + log(MACHINES[1])), 30, 0.5)
     assert "`chubby pki renew`" in runbook("ChubbyCertificateEnds")
     WORLD.on(DESK, "chubby pki renew tls/3 --pki ca && "
              "scp -qr tls/3/* root@10.0.0.3:/etc/chubby/tls")
