@@ -87,7 +87,7 @@ bool tls_handshake_end(struct tls_acceptor *a, struct tls_connection *c);
  * caller owns the identity. */
 struct client_identity *tls_connection_identity(struct tls_acceptor *a,
 						const struct tls_connection *c, X509 *own,
-						STACK_OF(X509) * others);
+						STACK_OF(X509) * chain);
 /* Identifies the client again if its identity is out of date. To be called before anything that the
  * client sent is passed on. False: the connection is to be closed instead. */
 bool tls_connection_identify(struct tls_acceptor *a, struct tls_connection *c);
