@@ -237,6 +237,7 @@ cell_tests = [
 
   ['grpc_versions',    'builds',  1800, 'clock_shim peer_name_shim', 'grpc_versions --release previous'],
   ['grpc_versions-long', 'builds nightly', 3600, '', 'grpc_versions whole'],
+  ['grpc_versions-between', 'soak', 3600, 'clock_shim peer_name_shim', 'grpc_versions between'],
   ['image',            'builds nightly', 900, 'told'],
   ['pip',              'builds nightly', 300, ''],
   ['ports',            'builds nightly', 900, ''],

@@ -46,7 +46,7 @@ PARTS = {
     "kubernetes-operations": Part(20, "long/kubernetes-operations-*"),
     "kubernetes": Part(6, "long/kubernetes-*"),
     "ports": Part(13, "long/ports* long/image* long/pip long/subproject"),
-    "grpc-versions": Part(15, "long/grpc_versions-*"),
+    "grpc-versions": Part(9, "long/grpc_versions-*"),
     "rehearsal": Part(62, "long/rehearsal"),
     "rehearsal-short": Part(22, "long/rehearsal-short long/rehearsal-tenant"),
     "rehearsal-planted": Part(7, "long/rehearsal-*"),

@@ -6,7 +6,7 @@ import subprocess
 
 from lib import cases, release
 from lib import cell as cells
-from lib.cases import case, nightly_case
+from lib.cases import case, long_case
 
 ROOM = pathlib.Path(cells.BUILD, "test", "grpc_versions")
 NEWEST = "libgrpc>=1.83"
@@ -83,7 +83,7 @@ def mixed():
         assert c.locks()[0]["holders"][0]["token"] == token and holder.poll() is None
 
 
-@nightly_case
+@long_case
 def between():
     """the daemon builds and serves TLS clients with the versions in between"""
     for package in BETWEEN:
@@ -94,7 +94,7 @@ def between():
         shutil.rmtree(build.parent)
 
 
-@cases.long_case
+@long_case
 def whole():
     """the network, TLS, access and gray-failure tests pass with the newest gRPC"""
     build = configured(NEWEST)
