@@ -179,7 +179,7 @@ static struct net *net_alloc(const struct net_config *config)
 	buffer_init(&n->scratch, SCRATCH_MAX_BYTES);
 	/* gRPC's threads may still end a connection when the program ends. */
 	tls_keep_until_exit();
-	compat_configure(refused_handshakes_hear);
+	compat_configure(refused_handshakes_log);
 	peer_tls_obey_system();
 	grpc_init();
 	n->queue = grpc_completion_queue_create_for_next(NULL);

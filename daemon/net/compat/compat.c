@@ -2,30 +2,43 @@
 
 #include "base/check.h"
 #include "support/log.h"
+#include "tls/tls.h"
 
 #include <grpc/support/log.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define PROVIDER_REFRESH_S 1
 
 #ifdef GRPC_IS_OLD
-static void (*log_listener)(const char *message);
+static void (*handshake_listener)(const char *reason);
 
+/* gRPC has no callback or error code for a failed server handshake, and reports one only in its
+ * log. The text selects a diagnostic message, and never affects whether a connection is
+ * accepted. */
 static void log_of_grpc(gpr_log_func_args *args)
 {
+	const char *reason, *last_part;
+
 	log_debug("grpc: %s", args->message);
-	log_listener(args->message);
+	if (strstr(args->message, "Handshake failed") == NULL)
+		return;
+	reason = tls_plain_reason(args->message);
+	last_part = strrchr(args->message, ':');
+	if (reason == NULL)
+		reason = last_part != NULL ? last_part + 1 : args->message;
+	handshake_listener(reason);
 }
 
-void compat_configure(void (*hear)(const char *message))
+void compat_configure(void (*handshake_failed)(const char *reason))
 {
-	log_listener = hear;
+	handshake_listener = handshake_failed;
 	gpr_set_log_function(log_of_grpc);
 	abseil_detect_no_deadlocks();
 }
 #else
 /* An operator's own values of these variables take precedence. */
-void compat_configure(void (*hear)(const char *message))
+void compat_configure(void (*handshake_failed)(const char *reason))
 {
 	/* The EventEngine reads sockets on a thread pool, which adds a thread switch to every
 	 * message. Without it, the replica's thread reads them. This only affects speed. */

@@ -22,9 +22,9 @@
  * unless this is set too. */
 #define COMPAT_ARG_PING_TIMEOUT_MS "grpc.http2.ping_timeout_ms"
 
-/* Configures gRPC's log and threads. Call it before grpc_init(). Versions that allow it pass each
- * log message to `hear`, on any thread. */
-void compat_configure(void (*hear)(const char *message));
+/* Configures gRPC's log and threads. Call it before grpc_init(). With versions before 1.60, it
+ * arranges for `handshake_failed` to be called, on any thread, when a TLS handshake fails. */
+void compat_configure(void (*handshake_failed)(const char *reason));
 
 /* Returns a provider that reads these PEM files every second. */
 grpc_tls_certificate_provider *compat_provider_new(const char *key, const char *certificates,

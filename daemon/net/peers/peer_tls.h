@@ -51,7 +51,5 @@ char *peer_tls_verify(const struct peer_tls *t, grpc_call *call, struct replica_
 void refused_handshakes_watch(int port);
 /* Logs why the handshake that is under way is refused. Any thread. */
 void refused_handshakes_log(const char *reason);
-/* Does so if a message that gRPC logged reports a failed handshake. */
-void refused_handshakes_hear(const char *message);
 
 #endif

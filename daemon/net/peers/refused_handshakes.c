@@ -125,14 +125,3 @@ void refused_handshakes_log(const char *reason)
 	}
 	pthread_mutex_unlock(&refused.lock);
 }
-
-void refused_handshakes_hear(const char *message)
-{
-	const char *reason = tls_plain_reason(message), *words = strrchr(message, ':');
-
-	if (strstr(message, "Handshake failed") == NULL)
-		return;
-	if (reason == NULL)
-		reason = words != NULL ? words + 1 : message;
-	refused_handshakes_log(reason);
-}
