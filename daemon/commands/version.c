@@ -25,7 +25,7 @@ static bool has_option(int argc, char **argv, const char *option)
 	return false;
 }
 
-/* Other arguments are ignored, as they always were. */
+/* Ignores unknown arguments, for compatibility with scripts that pass some. */
 int command_version(int argc, char **argv)
 {
 	if (has_option(argc, argv, "--help")) {

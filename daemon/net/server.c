@@ -202,8 +202,8 @@ static void client_identified(void *context, int connection, struct client_ident
 	connections_identify(n->connections, connection, before, now);
 }
 
-/* Where all clients are anonymous, no name can grant anything, so a failed check does not
- * matter. */
+/* Creates the table of client identities. A replica without TLS or a UNIX socket has only anonymous
+ * clients, so it starts even if the naming check fails. */
 static enum error connections_open(struct net *n, const struct net_config *config,
 				   char **ret_trouble)
 {

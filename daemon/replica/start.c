@@ -375,7 +375,7 @@ static bool await_former_clients(struct replica *r)
 	return true;
 }
 
-/* Operators need both facts to know which advisories apply. */
+/* Logs the gRPC version and the setting that together decide which advisories apply. */
 static void report_grpc(const struct replica *r)
 {
 	char *version = net_grpc_version();

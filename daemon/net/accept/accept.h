@@ -71,7 +71,7 @@ MUST_USE enum error local_open(const char *path, struct connections *connections
 void local_give(struct local *l, grpc_server *server, int fd);
 /* Closes the listener, and removes the socket. Open connections stay. */
 void local_close(struct local *l);
-/* To be called after that, when gRPC has closed its connections. NULL is allowed. */
+/* Frees `l`. Call it after local_close(), when gRPC has closed its connections. NULL is allowed. */
 void local_free(struct local *l);
 
 #endif

@@ -56,7 +56,7 @@ static struct connection *find_by_name(const struct connections *c, const char *
 	return one;
 }
 
-/* NULL is allowed. */
+/* Removes a connection from the table, and frees it. NULL is allowed. */
 static void forget(struct connections *c, struct connection *one)
 {
 	if (one == NULL)
@@ -141,7 +141,8 @@ static int renumber(struct connections *c, int fd)
 	return moved;
 }
 
-/* `uri` is the address of the socket's other end. */
+/* Records the client's identity, and gives the socket to gRPC. `uri` is the address of the socket's
+ * other end. */
 static void give(struct connections *c, grpc_server *server, int fd, const char *uri,
 		 struct client_identity *identity)
 {

@@ -56,8 +56,8 @@ static bool watch(const struct local_relay *r, struct relay_end *e)
 	return event.events == before || epoll_ctl(r->epoll, operation, e->fd, &event) == 0;
 }
 
-/* Returns how many bytes need not be kept. If the receiver is gone, that is all of them, and what
- * it sent before is still read. */
+/* Sends what fits, and returns the number of bytes that the caller may discard. If the receiver has
+ * closed its socket, all bytes are discarded, but the relay still reads what it had sent. */
 static size_t send_some(const struct relay_end *e, const uint8_t *data, size_t size)
 {
 	const ssize_t n = send(e->fd, data, size, MSG_NOSIGNAL);
@@ -107,8 +107,7 @@ static void pairs_free(const struct local_relay *r, struct relay_pair **list)
 
 		*list = p->next;
 		for (int i = 0; i < 2; i++) {
-			/* A child process may hold a copy for a moment, which keeps it in the set.
-			 */
+			/* close() would not remove a socket that a child process has inherited. */
 			(void)epoll_ctl(r->epoll, EPOLL_CTL_DEL, p->ends[i].fd, NULL);
 			close(p->ends[i].fd);
 			buffer_release(&p->ends[i].unsent);
@@ -171,7 +170,7 @@ void local_relay_add(struct local_relay *r, int client_fd, int server_fd)
 	if (watch(r, &p->ends[0]) && watch(r, &p->ends[1])) {
 		DL_APPEND(r->open, p);
 	} else {
-		/* The thread may have an event for the pair already, so it frees the pair. */
+		/* The relay thread frees the pair, because it may already have an event for it. */
 		(void)shutdown(client_fd, SHUT_RDWR);
 		(void)shutdown(server_fd, SHUT_RDWR);
 		p->is_over = true;

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #define CLIENTS 2
-/* Seconds are counted one by one, so that a paused process does not fail the test. */
+/* The test waits one second at a time, so that a pause of the process does not fail it. */
 #define PATIENCE_S 30
 
 /* The start of an HTTP/2 connection, and a call of the method "/". */

@@ -19,8 +19,8 @@ struct peer_provider {
 	int copies[PEER_FILES];
 };
 
-/* `c` is the content of `directory`. Where /proc is not mounted, gRPC reads the directory
- * itself. */
+/* Creates the provider from `c`, which was loaded from `directory`. If /proc is not mounted, gRPC
+ * reads that directory itself. */
 void peer_provider_init(struct peer_provider *p, const struct credentials *c,
 			const char *directory);
 /* Returns false if the copies cannot be written now, as when descriptors have run out. */

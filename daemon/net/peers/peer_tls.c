@@ -83,7 +83,7 @@ static struct certificate_chain shown_in(const grpc_tls_custom_verification_chec
 	};
 }
 
-/* Returns what a verifier returns when it has decided. */
+/* Reports the result to gRPC. Returns 1, which tells gRPC that the verification is complete. */
 static int verdict(const char *refusal, grpc_status_code *ret_status, char **ret_details)
 {
 	*ret_status = refusal == NULL ? GRPC_STATUS_OK : GRPC_STATUS_UNAUTHENTICATED;
@@ -117,7 +117,8 @@ struct gate {
 	struct tls_ports *ports;
 };
 
-/* Which replica the certificate belongs to is checked later, against the hello. */
+/* Accepts any certificate from the peers' authorities. inbound.c later checks that it belongs to
+ * the replica that the hello names. */
 static int gate_verify(void *context, grpc_tls_custom_verification_check_request *request,
 		       grpc_tls_on_custom_verification_check_done_cb later, void *later_context,
 		       grpc_status_code *ret_status, char **ret_details)
@@ -166,8 +167,8 @@ struct peer_dial {
 	struct credentials *credentials; /* owned */
 	struct replica_id replica;
 	char host[ADDRESS_HOST_MAX_BYTES];
-	atomic_bool is_accepted; /* the peer's certificate */
-	_Atomic(char *) refusal; /* owned; why it was not */
+	atomic_bool is_accepted; /* the peer's certificate was accepted */
+	_Atomic(char *) refusal; /* owned; why the certificate was refused */
 };
 
 static int dial_verify(void *context, grpc_tls_custom_verification_check_request *request,

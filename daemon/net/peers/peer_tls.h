@@ -36,8 +36,8 @@ struct peer_dial;
  * plaintext; else the caller gives it up. */
 grpc_channel_credentials *peer_tls_channel(const struct peer_tls *t, struct replica_id replica,
 					   const char *host, struct peer_dial **ret_dial);
-/* Returns why the attempt has failed, if the certificates tell; else NULL. `was_cut_off`: the
- * connection ended without an answer, before the timeout. */
+/* Returns why the attempt failed if a certificate was the cause, and otherwise NULL. `was_cut_off`
+ * means that the connection ended before the timeout, without an answer. */
 const char *peer_dial_trouble(const struct peer_dial *d, bool was_cut_off);
 void peer_dial_unref(struct peer_dial *d); /* NULL is allowed */
 

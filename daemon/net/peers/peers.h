@@ -67,8 +67,8 @@ struct link {
 	int64_t round_ns;
 	int64_t backoff_ns;       /* from the start of this round to that of the next */
 	int64_t timeout_ns;       /* of an attempt */
-	int64_t connect_by_ns;    /* when that ends; TIME_NEVER: it was checked */
-	bool timed_out;           /* the attempt was given up then */
+	int64_t connect_by_ns;    /* the attempt's deadline; TIME_NEVER once it is checked */
+	bool timed_out;           /* the attempt was cancelled at its deadline */
 	struct names_place place; /* dialled last, */
 	int64_t dialled_ns;       /* and when */
 	const char *refusal;      /* constant; why this replica hung up */
