@@ -1,6 +1,7 @@
 """The daemon builds and works with other versions of gRPC, which come from conda-forge."""
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -57,10 +58,20 @@ def newest():
     """the newest gRPC keeps identities under both threading models, and times out links"""
     build = with_daemon_for(NEWEST)
     run_test(build, "identity")
+    run_test(build, "handshake")
     run_test(build, "identity", "own_identity", "bound_client", "beside_plaintext",
              **DEFAULT_THREADS)
     run_test(build, "tls", "replaced")
     run_test(build, "slow_handshakes")
+
+
+@case
+def reported():
+    """`chubbyd version --verbose` names the libraries"""
+    for daemon in cells.CHUBBYD, with_daemon_for(NEWEST) / "daemon/chubbyd":
+        said = subprocess.check_output([daemon, "version", "--verbose"], text=True)
+        assert re.fullmatch(r"chubbyd \S+\ngRPC .+ \(core [\d.]+\)\nOpenSSL \d\S+\nSQLite 3\S+\n",
+                            said), said
 
 
 @case
@@ -90,6 +101,7 @@ def between():
         build = with_daemon_for(package)
         run_test(build, "pki", "dev")
         run_test(build, "identity")
+        run_test(build, "handshake")
         run_test(build, "slow_handshakes", "silent_link")
         shutil.rmtree(build.parent)
 
