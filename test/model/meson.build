@@ -64,6 +64,8 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'claim_clock': ['compares', 'grows', 'collects', 'brief', 'carried', 'continues', 'bound',
       'logged'],
     'claim_calls': ['fresh', 'named', 'fenced', 'repeats', 'leaves'],
+    'claim_stamps': ['compares', 'bound', 'floors', 'early', 'streams'],
+    'claim_absence': ['continues', 'rechecks', 'recalls', 'expects', 'returns', 'inherits'],
     'claim_queue': ['skips', 'spares', 'rechecks', 'compares', 'numbered'],
     'reap': ['empties', 'inherits', 'leases', 'compares', 'removes', 'confirms', 'proves',
       'delays', 'nonces', 'insists'],

@@ -65,7 +65,8 @@ void search_visit(const void *state, const char *format, ...)
 		exit(2);
 	}
 	memcpy(next, state, model->state_bytes);
-	model->normalize(next);
+	if (model->normalize != NULL)
+		model->normalize(next);
 	last_step = (struct step){.from = current};
 	if (!is_new(next))
 		return;

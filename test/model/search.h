@@ -19,7 +19,7 @@ struct search_model {
 	size_t state_bytes;                  /* the first state has only zeros */
 	/* Calls search_visit() for each state that may follow this one. */
 	void (*expand)(const void *state);
-	/* Gives states that mean the same the same bytes. */
+	/* Gives states that mean the same the same bytes. It may be NULL. */
 	void (*normalize)(void *state);
 };
 
