@@ -71,6 +71,7 @@
  * lists what 6, 8 and 9 have. 7 has znodes and guests. */
 #define CELL_FORMAT 9
 #define CELL_FORMAT_DELAY_MARKS 9  /* cell_meta.delay_marks */
+#define CELL_FORMAT_ABSENCE 9      /* lock_waiter.is_absent */
 #define CELL_FORMAT_HISTORY_KEPT 9 /* a lower derived capacity does not trim the history */
 #define CELL_FORMAT_OPEN_LOCK 8    /* NODE_CREATE may acquire, and CLOSE may delete */
 #define CELL_FORMAT_PARTS 8        /* change.part, and entry.ends_guests_atomically */
@@ -230,6 +231,8 @@ struct claim_change {
 	struct revision token;                   /* EXTEND: the expected token; 0: any */
 	uint32_t expire_count;                   /* CLAIM_CLOCK */
 	struct revision delays_through;          /* CLAIM_CLOCK; 0: it marks no lock-delays */
+	const uint64_t *absent; /* CLAIM_CLOCK: the numbers of claims whose callers are away */
+	uint32_t absent_count;
 	bool reaps; /* UNCLAIM: an ephemeral file that is now unused is deleted */
 
 	/* The remaining fields belong to CLAIM. */
@@ -537,7 +540,8 @@ struct lock_waiter {
 	struct handle_id handle;
 	struct revision ticket;
 	enum lock_mode mode;
-	bool probe; /* it awaits any one of several locks, so it is no part of a circle */
+	bool probe;     /* it awaits any one of several locks, so it is no part of a circle */
+	bool is_absent; /* it is a claim whose caller is away, so the lock passes over it */
 	int64_t lock_delay_ns;
 	int64_t wait_ns;
 	int64_t since_unix_ms;
@@ -550,9 +554,9 @@ struct lock {
 	uint64_t generation;    /* rises whenever the lock goes from free to held */
 	struct revision period; /* beginning of the hold period: the fencing token */
 	uint32_t holder_count;
-	struct lock_holder *holders; /* owned, in order of their grants */
-	uint32_t waiter_count;
-	struct lock_waiter *waiters; /* owned, FIFO */
+	struct lock_holder *holders;         /* owned, in order of their grants */
+	uint32_t waiter_count, absent_count; /* the first includes the second */
+	struct lock_waiter *waiters;         /* owned, FIFO */
 	/* Lock-delay in force; delay_ns 0: none. After a failed shared hold it bars exclusive
 	 * requests only. */
 	int64_t delay_ns;
@@ -562,6 +566,12 @@ struct lock {
 
 /* Returns a shallow copy of the node's lock, which must exist. */
 struct lock node_lock(const struct node *n);
+
+/* Returns whether a new request would have to queue behind others. */
+static inline bool lock_has_present_waiters(const struct lock *l)
+{
+	return l->waiter_count > l->absent_count;
+}
 
 static inline bool lock_is_in_use(const struct lock *l)
 {
@@ -734,7 +744,8 @@ enum effect_kind {
 	EFFECT_GRANTED = 1,
 	/* A waiter left without the lock: session, handle, ticket; error says why. */
 	EFFECT_WAIT_ENDED,
-	/* A holder lost the lock or released it: session, handle, instance, grant. */
+	/* A holder lost the lock or released it: session, handle, instance, grant. With a ticket,
+	 * it is a claim that is back in the queue. */
 	EFFECT_HOLD_ENDED,
 	EFFECT_SESSION_CREATED,  /* session */
 	EFFECT_SESSION_ENDING,   /* session, reason: it has ended, but work is left for later */

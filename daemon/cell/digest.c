@@ -29,6 +29,7 @@ enum element_kind {
 	ELEMENT_RESULT,
 	ELEMENT_PAGE,
 	ELEMENT_PROBE, /* a waiter that is one */
+	ELEMENT_ABSENT_WAITER,
 };
 
 /* Largest element: a node, with its path, its ACL names, and less than 256 bytes of numbers. */
@@ -302,7 +303,9 @@ struct digest digest_of_waiter(uint64_t instance, const struct lock_waiter *w)
 {
 	struct image i;
 
-	image_begin(&i, w->probe ? ELEMENT_PROBE : ELEMENT_WAITER);
+	image_begin(&i, w->is_absent ? ELEMENT_ABSENT_WAITER
+			: w->probe   ? ELEMENT_PROBE
+				     : ELEMENT_WAITER);
 	put_u64(&i, instance);
 	put_u64(&i, w->session.n);
 	put_u64(&i, w->handle.n);

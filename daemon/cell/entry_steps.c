@@ -29,6 +29,7 @@ static void add_grants(const struct lock *l, struct entry_steps *steps)
 	       l->waiters[0].mode == LOCK_SHARED && l->waiters[count].mode == LOCK_SHARED)
 		count++;
 	steps->divisible += count;
+	steps->fixed += moving_steps(l->absent_count);
 }
 
 static void add_holder_leaves(const struct lock *l, uint32_t position, struct entry_steps *steps)
@@ -152,6 +153,13 @@ static void add_revocation(const struct node *n, struct grant grant, struct entr
 		add_holder_leaves(n->lock, at, steps);
 }
 
+/* A claim that returns may be found behind all other absent waiters. */
+static void add_absent_waiters(const struct node *n, struct entry_steps *steps)
+{
+	if (n != NULL && n->lock != NULL)
+		steps->fixed += moving_steps(n->lock->absent_count);
+}
+
 static struct entry_steps claim_steps(const struct cell *c, const struct entry *e)
 {
 	struct entry_steps steps = {.fixed = (uint32_t)e->claim.path.size / PATH_BYTES_OF_A_STEP};
@@ -159,7 +167,10 @@ static struct entry_steps claim_steps(const struct cell *c, const struct entry *
 
 	if (e->kind == ENTRY_CLAIM_CLOCK)
 		steps.divisible = at_most_a_batch(at_most_a_batch(e->claim.expire_count) *
-						  CLAIM_END_STEPS);
+							  CLAIM_END_STEPS +
+						  e->claim.absent_count * CLAIM_END_STEPS);
+	if (e->kind == ENTRY_CLAIM)
+		add_absent_waiters(cell_node_at(c, e->claim.path), &steps);
 	if (e->kind == ENTRY_UNCLAIM)
 		s = claim_named(c, cell_node_at(c, e->claim.path), &e->claim);
 	if (s != NULL)

@@ -39,6 +39,8 @@ static const char *check_holders(const struct cell *c, const struct lock *l)
 
 static const char *check_waiters(const struct cell *c, const struct lock *l)
 {
+	uint32_t absent_count = 0;
+
 	for (uint32_t i = 0; i < l->waiter_count; i++) {
 		const struct lock_waiter *w = &l->waiters[i];
 		const struct lock_user *user = lock_user_find(c, w->session, l->instance,
@@ -52,8 +54,13 @@ static const char *check_waiters(const struct cell *c, const struct lock *l)
 			return "C3: waiters do not stand in order of their tickets";
 		if (w->ticket.n > c->meta.revision.n)
 			return "C3: a ticket of the future";
+		if (w->is_absent && !user->of_claim)
+			return "C3: an absent waiter is not a claim";
+		absent_count += w->is_absent;
 	}
-	if (l->waiter_count > 0 && lock_admits(l, l->waiters[0].mode) && !cell_has_unfinished(c))
+	if (absent_count != l->absent_count)
+		return "C3: the count of absent waiters is wrong";
+	if (lock_next_grant(l) < l->waiter_count && !cell_has_unfinished(c))
 		return "C3: somebody waits for a lock that it could have";
 	return NULL;
 }

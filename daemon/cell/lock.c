@@ -9,7 +9,8 @@
  * A lock-delay runs beside these states. After a failed exclusive hold it bars all requests, so the
  * lock is free. After a failed shared hold it bars exclusive requests, while other shared holds may
  * go on. Only waiters at the head of the queue are granted the lock, consecutive shared ones
- * together. So no request overtakes another, and a waiting writer is not starved.
+ * together. So no request overtakes another, and a waiting writer is not starved. The exception is
+ * an absent waiter (claims/claims.h), which keeps its position but does not count.
  *
  * Every change ends with lock_settle(). A waiter that could have the lock after that is unfinished
  * work (C3).
@@ -55,7 +56,7 @@ uint32_t lock_holder_position(const struct lock *l, struct grant grant)
 									    : count - 1;
 }
 
-uint32_t lock_waiter_position(const struct lock *l, struct revision ticket)
+static uint32_t waiters_before(const struct lock *l, struct revision ticket)
 {
 	uint32_t low = 0, high = l->waiter_count;
 
@@ -67,8 +68,15 @@ uint32_t lock_waiter_position(const struct lock *l, struct revision ticket)
 		else
 			high = middle;
 	}
-	CHECK(low < l->waiter_count && l->waiters[low].ticket.n == ticket.n);
 	return low;
+}
+
+uint32_t lock_waiter_position(const struct lock *l, struct revision ticket)
+{
+	const uint32_t at = waiters_before(l, ticket);
+
+	CHECK(at < l->waiter_count && l->waiters[at].ticket.n == ticket.n);
+	return at;
 }
 
 /* ---- arrays -------------------------------------------------------------------------------- */
@@ -180,6 +188,27 @@ void lock_append_waiter(struct lock_entry *l, const struct lock_waiter *w)
 	make_room_for_waiter(l);
 	l->lock.waiters[l->lock.waiter_count] = *w;
 	l->lock.waiters[l->lock.waiter_count++].owner = owner_copy(l, w->owner);
+	l->lock.absent_count += w->is_absent;
+}
+
+/* Inserts a waiter in the order of tickets. The shorter side of the queue moves, if it has room. */
+static void insert_waiter(struct lock_entry *l, const struct lock_waiter *w)
+{
+	struct lock *lock = &l->lock;
+	const uint32_t at = waiters_before(lock, w->ticket);
+
+	if (at < lock->waiter_count / 2 && lock->waiters > l->waiter_base) {
+		lock->waiters--;
+		memmove(lock->waiters, lock->waiters + 1, at * sizeof(*w));
+	} else {
+		make_room_for_waiter(l);
+		memmove(lock->waiters + at + 1, lock->waiters + at,
+			(lock->waiter_count - at) * sizeof(*w));
+	}
+	lock->waiters[at] = *w;
+	lock->waiters[at].owner = owner_copy(l, w->owner);
+	lock->waiter_count++;
+	lock->absent_count += w->is_absent;
 }
 
 static void shrink_queue(struct lock_entry *l)
@@ -398,11 +427,11 @@ static void begin_delay(struct cell *c, struct lock *lock, int64_t delay_ns)
 	f->mode = lock->delay_after;
 }
 
-/* Ends a hold, but leaves the holder in the array. */
-static void end_hold(struct cell *c, struct lock *lock, const struct lock_holder *h, bool failed,
-		     enum error why)
+/* Reports the end of a hold, and takes it out of the digest. */
+static struct effect *report_hold_end(struct cell *c, const struct lock *lock,
+				      const struct lock_user *user, const struct lock_holder *h,
+				      enum error why)
 {
-	struct lock_user *user = lock_user_find(c, h->session, lock->instance, h->handle);
 	struct effect *f = effect_add(c, EFFECT_HOLD_ENDED);
 
 	f->of_claim = user->of_claim;
@@ -415,6 +444,16 @@ static void end_hold(struct cell *c, struct lock *lock, const struct lock_holder
 	f->mode = lock->mode;
 	f->error = why;
 	digest_subtract(&c->digest, digest_of_holder(lock->instance, h));
+	return f;
+}
+
+/* Ends a hold, but leaves the holder in the array. */
+static void end_hold(struct cell *c, struct lock *lock, const struct lock_holder *h, bool failed,
+		     enum error why)
+{
+	struct lock_user *user = lock_user_find(c, h->session, lock->instance, h->handle);
+
+	(void)report_hold_end(c, lock, user, h, why);
 	lock_user_remove(c, user);
 	if (failed && h->lock_delay_ns > 0)
 		begin_delay(c, lock, h->lock_delay_ns);
@@ -446,8 +485,9 @@ void lock_drop_holder_later(struct cell *c, struct node_entry *n, uint32_t posit
 }
 
 /* Ends a wait, but leaves the waiter in the queue. */
-static void end_wait(struct cell *c, uint64_t instance, const struct lock_waiter *w, enum error why)
+static void end_wait(struct cell *c, struct lock *lock, const struct lock_waiter *w, enum error why)
 {
+	const uint64_t instance = lock->instance;
 	struct lock_user *user = lock_user_find(c, w->session, instance, w->handle);
 	struct effect *f = effect_add(c, EFFECT_WAIT_ENDED);
 
@@ -459,6 +499,7 @@ static void end_wait(struct cell *c, uint64_t instance, const struct lock_waiter
 	f->mode = w->mode;
 	f->error = why;
 	digest_subtract(&c->digest, digest_of_waiter(instance, w));
+	lock->absent_count -= w->is_absent;
 	lock_user_remove(c, user);
 }
 
@@ -467,7 +508,7 @@ void lock_drop_waiter(struct cell *c, struct node_entry *n, uint32_t position, e
 	struct lock_entry *l = lock_of(n);
 
 	CHECK(position < l->lock.waiter_count);
-	end_wait(c, l->lock.instance, &l->lock.waiters[position], why);
+	end_wait(c, &l->lock, &l->lock.waiters[position], why);
 	owner_free(l, &l->lock.waiters[position].owner);
 	remove_waiter(l, position);
 }
@@ -478,7 +519,7 @@ void lock_drop_waiter_later(struct cell *c, struct node_entry *n, uint32_t posit
 	struct lock *lock = n->node.lock;
 
 	CHECK(position < lock->waiter_count);
-	end_wait(c, lock->instance, &lock->waiters[position], why);
+	end_wait(c, lock, &lock->waiters[position], why);
 	owner_free(lock_of(n), &lock->waiters[position].owner);
 	lock->waiters[position].mode = LOCK_FREE;
 	if (gaps->count == 0 || position < gaps->first)
@@ -501,16 +542,54 @@ void lock_end_delay(struct cell *c, struct node_entry *n)
 
 /* ---- the queue moves ----------------------------------------------------------------------- */
 
-static void grant_head(struct cell *c, struct node_entry *n)
+void lock_set_absent(struct cell *c, struct node_entry *n, uint32_t position, bool is_absent)
+{
+	struct lock *lock = n->node.lock;
+	struct lock_waiter *w = &lock->waiters[position];
+
+	digest_subtract(&c->digest, digest_of_waiter(lock->instance, w));
+	lock->absent_count -= w->is_absent;
+	w->is_absent = is_absent;
+	lock->absent_count += w->is_absent;
+	digest_add(&c->digest, digest_of_waiter(lock->instance, w));
+}
+
+void lock_recall_grant(struct cell *c, struct lock_user *user)
+{
+	struct lock_entry *l = lock_of(user->node);
+	const uint32_t at = lock_holder_position(&l->lock, user->grant);
+	struct lock_holder *h = &l->lock.holders[at];
+	/* The entry that queued the claim gave it both its number and its ticket. */
+	const struct lock_waiter w = {
+		.session = user->session,
+		.handle = user->handle,
+		.ticket = {user->session.n},
+		.mode = l->lock.mode,
+		.is_absent = true,
+		.since_unix_ms = cell_session(c, user->session)->created_unix_ms,
+		.owner = h->owner,
+	};
+
+	CHECK(user->of_claim && l->lock.waiter_count < CELL_WAITERS_MAX);
+	report_hold_end(c, &l->lock, user, h, ERROR_DEADLINE_EXCEEDED)->ticket = w.ticket;
+	lock_user_unhold(c, user, w.ticket);
+	insert_waiter(l, &w);
+	digest_add(&c->digest, digest_of_waiter(l->lock.instance, &w));
+	l->row.added_bytes += sizeof(w) + w.owner.size;
+	owner_free(l, &h->owner);
+	remove_holder(l, at);
+}
+
+static void grant_waiter(struct cell *c, struct node_entry *n, uint32_t position)
 {
 	struct lock_entry *l = lock_of(n);
-	struct lock_waiter w = l->lock.waiters[0];
+	struct lock_waiter w = l->lock.waiters[position];
 	struct lock_user *user = lock_user_find(c, w.session, l->lock.instance, w.handle);
 	const struct lock_holder *h;
 	struct effect *f;
 
 	CHECK(user != NULL && !user->holds);
-	remove_waiter(l, 0);
+	remove_waiter(l, position);
 	digest_subtract(&c->digest, digest_of_waiter(l->lock.instance, &w));
 	h = hold(c, n, user, w.mode, w.lock_delay_ns, w.owner);
 	owner_free(l, &w.owner);
@@ -528,12 +607,22 @@ static void grant_head(struct cell *c, struct node_entry *n)
 	f->waited_ms = waited_ms(c, &w);
 }
 
+uint32_t lock_next_grant(const struct lock *l)
+{
+	uint32_t at = 0;
+
+	if (l->mode == LOCK_EXCLUSIVE || !lock_has_present_waiters(l))
+		return l->waiter_count;
+	while (l->waiters[at].is_absent)
+		at++;
+	return lock_admits(l, l->waiters[at].mode) ? at : l->waiter_count;
+}
+
 bool lock_has_grants_left(const struct node_entry *n)
 {
 	const struct lock *l = n->node.lock;
 
-	return l != NULL && l->waiter_count > 0 && !n->node.deleted &&
-	       lock_admits(l, l->waiters[0].mode);
+	return l != NULL && !n->node.deleted && lock_next_grant(l) < l->waiter_count;
 }
 
 void lock_settle(struct cell *c, struct node_entry *n)
@@ -542,12 +631,15 @@ void lock_settle(struct cell *c, struct node_entry *n)
 	bool has_grants_left = lock_has_grants_left(n);
 
 	while (has_grants_left) {
+		const uint32_t at = lock_next_grant(&l->lock);
+
 		/* No grant follows the end of its session. */
-		if (cell_has_unfinished(c) && cell_session(c, l->lock.waiters[0].session)->ended)
-			lock_drop_waiter(c, n, 0, ERROR_SESSION_EXPIRED);
+		if (cell_has_unfinished(c) && cell_session(c, l->lock.waiters[at].session)->ended)
+			lock_drop_waiter(c, n, at, ERROR_SESSION_EXPIRED);
 		else
-			grant_head(c, n);
+			grant_waiter(c, n, at);
 		has_grants_left = lock_has_grants_left(n);
+		c->steps_left -= moving_steps(at);
 		if (--c->steps_left <= 0)
 			break;
 	}

@@ -89,7 +89,7 @@ enum error lock_acquire(struct cell *c, const struct entry *e, struct result *r)
 		return ERROR_ALREADY_HELD;
 	}
 	l = lock_ensure(c, n);
-	if (l->lock.waiter_count == 0 && lock_admits(&l->lock, mode)) {
+	if (!lock_has_present_waiters(&l->lock) && lock_admits(&l->lock, mode)) {
 		result_set_grant(r, &l->lock, lock_grant(c, n, &request));
 	} else if (e->acquire.try_only) {
 		return ERROR_BUSY;

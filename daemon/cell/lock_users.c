@@ -59,6 +59,14 @@ void lock_user_hold(const struct cell *c, struct lock_user *user, struct grant g
 	first_of_lock(c, user)->session_holds++;
 }
 
+void lock_user_unhold(const struct cell *c, struct lock_user *user, struct revision ticket)
+{
+	first_of_lock(c, user)->session_holds--;
+	user->holds = false;
+	user->grant = (struct grant){0};
+	user->ticket = ticket;
+}
+
 struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct node_entry *n,
 				struct handle_id handle)
 {

@@ -17,6 +17,8 @@ struct lock_user *lock_user_next(struct lock_user *user);
 struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct node_entry *n,
 				struct handle_id handle);
 void lock_user_hold(const struct cell *c, struct lock_user *user, struct grant grant);
+/* Turns a holder back into a waiter with that ticket. */
+void lock_user_unhold(const struct cell *c, struct lock_user *user, struct revision ticket);
 /* Also destroys the session if it is a claim. */
 void lock_user_remove(struct cell *c, struct lock_user *user);
 
@@ -103,8 +105,14 @@ void lock_drop_holder_later(struct cell *c, struct node_entry *n, uint32_t posit
 void lock_drop_waiter_later(struct cell *c, struct node_entry *n, uint32_t position, enum error why,
 			    struct pending_drops *gaps);
 void lock_finish_drops(struct cell *c, struct lock_entry *l, struct pending_drops *gaps);
+/* Decides whether the lock passes over this waiter. */
+void lock_set_absent(struct cell *c, struct node_entry *n, uint32_t position, bool is_absent);
+/* Takes a grant back from a claim, which returns to its position in the queue as absent. */
+void lock_recall_grant(struct cell *c, struct lock_user *user);
 void lock_end_delay(struct cell *c, struct node_entry *n);
-/* Returns whether the first waiter could have the lock of the node now. */
+/* Returns the position of the waiter that could have the lock now, or else `waiter_count`. */
+uint32_t lock_next_grant(const struct lock *l);
+/* Returns whether there is such a waiter for the lock of the node. */
 bool lock_has_grants_left(const struct node_entry *n);
 /* Grants the lock to waiters that can have it, until the batch is over, and to one in any case.
  * Updates digest, dirty row and indexes. Must end every change of a lock. */

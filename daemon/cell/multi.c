@@ -202,7 +202,7 @@ static enum error do_acquire(struct multi *m, const struct multi_op *op, struct 
 	if (lock_user_find(m->c, m->e->session, n->node.instance, op->handle) != NULL)
 		return ERROR_ALREADY_HELD;
 	if (n->node.lock != NULL &&
-	    (n->node.lock->waiter_count > 0 || !lock_admits(n->node.lock, op->mode)))
+	    (lock_has_present_waiters(n->node.lock) || !lock_admits(n->node.lock, op->mode)))
 		return ERROR_BUSY;
 	step->lock_was_compact = lock_is_compact(&n->node);
 	step->lock_made = n->node.lock == NULL;

@@ -248,6 +248,7 @@ static const struct field claim_rows[] = {
 	BYTES(ClaimBody, command, entry, claim.command, CELL_TEXT_MAX_BYTES),
 	BYTES(ClaimBody, owner, entry, claim.owner, CELL_TEXT_MAX_BYTES),
 	U64(ClaimBody, delays_through, entry, claim.delays_through),
+	U64S(ClaimBody, absent, entry, claim.absent, claim.absent_count, CLAIM_ABSENT_MAX),
 };
 static const struct fields claim_fields = FIELDS(claim_rows);
 

@@ -116,6 +116,7 @@ static const struct field waiter_rows[] = {
 	I64(WaiterRow, since_unix_ms, lock_waiter, since_unix_ms),
 	BYTES(WaiterRow, owner, lock_waiter, owner, CELL_TEXT_MAX_BYTES),
 	BOOL(WaiterRow, probe, lock_waiter, probe),
+	BOOL(WaiterRow, is_absent, lock_waiter, is_absent),
 };
 static const struct fields waiter_fields = FIELDS(waiter_rows);
 

@@ -33,7 +33,7 @@ void master_call_gone(struct master *m, struct call_id call)
 		return;
 	case CALL_HELD:
 		if (c->kind == MESSAGE_CLAIM)
-			claim_waiters_remove(&m->claims.waiters, c);
+			claim_waiters_remove(m, c);
 		else
 			lease_drop_held(m, lease_find(m, c->session), c);
 		break;

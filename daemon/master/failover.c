@@ -121,7 +121,8 @@ void master_end(struct master *m, const struct moment *at)
 		l->acquiring = l->ending_call = NULL;
 		HASH_CLEAR(by_origin, l->waits);
 	}
-	claim_waiters_clear(&m->claims.waiters);
+	claim_waiters_clear(m);
+	claim_stamps_reset(&m->claims.stamps, (struct epoch){0});
 	calls_refuse_begin(m);
 	HASH_ITER(hh, m->sessions.leases, l, next)
 		lease_retire(m, l);
@@ -305,8 +306,6 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 		cache_decided(m, at, e);
 		batch_decided(&m->batches, e);
 		m->reaping -= e->kind == ENTRY_NODE_REAP && m->reaping > 0;
-		if (e->kind == ENTRY_CLAIM_CLOCK)
-			claim_expiry_applied(m, e);
 	}
 	/* A session must be known before its creation is answered. All other calls are answered
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
@@ -337,7 +336,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	if (e->kind == ENTRY_LOCK_DELAY_END && e->origin_epoch.n == m->epoch.n)
 		lock_delay_end_applied(&m->delays);
 	if (e->kind == ENTRY_CLAIM_CLOCK && e->origin_epoch.n == m->epoch.n)
-		claims_skip_abandoned(m, at, outcome->result.instance);
+		claim_clock_applied(m, at, e, &outcome->result);
 	if (e->kind == ENTRY_HISTORY_LIMITS)
 		history_limits_applied(m, at, e);
 	keepalive_review(m, e->session);

@@ -98,6 +98,9 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 	case TIMER_CLAIM:
 		claim_call_answer(m, at, t->owner);
 		break;
+	case TIMER_CLAIM_CALLER:
+		claim_caller_overdue(m, t->owner);
+		break;
 	case TIMER_RETRY:
 		retry_now(m, at);
 		break;

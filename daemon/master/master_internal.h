@@ -28,6 +28,7 @@ enum timer_kind {
 	TIMER_HELD,             /* owner: struct open_call: Wait, on the session clock */
 	TIMER_WATCH,            /* owner: struct open_call: Watch, likewise */
 	TIMER_CLAIM,            /* owner: struct open_call: Claim, likewise */
+	TIMER_CLAIM_CALLER,     /* owner: struct claim_waiter, likewise */
 	TIMER_RETRY,            /* owner: struct master: refused proposals that come again */
 	TIMER_MARK,             /* owner: struct master */
 	TIMER_CAPACITY,         /* owner: struct master */

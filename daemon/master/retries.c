@@ -95,7 +95,7 @@ void master_proposal_refused(struct master *m, const struct moment *at, const st
 			reply_error(m, c->call, c->kind, error, NULL);
 		call_done(m, c);
 	} else if (e->kind == ENTRY_CLAIM_CLOCK) {
-		claim_expiry_refused(&m->claims.expiry, m->session_now_ns);
+		claim_clock_refused(m, e);
 	} else if (e->kind == ENTRY_LEASE_RAISE) {
 		/* The next session that needs a longer lease asks again. */
 		m->sessions.raise_proposed = false;

@@ -58,6 +58,7 @@ struct reply wire_error_reply(const struct reply *r)
 		.grpc_status = (uint32_t)error_grpc_status(r->error),
 		.cell_id = r->cell_id,
 		.cachable = r->cachable,
+		.stamp = r->stamp,
 	};
 
 	refusal.message = text_shown(r->message, WIRE_TEXT_MAX_BYTES);
@@ -170,6 +171,7 @@ enum error wire_encode_server_envelope(uint64_t call_id, const struct reply *r,
 		envelope.reply.grpc_status = refusal.grpc_status;
 		envelope.reply.cell_id = refusal.cell_id;
 		envelope.reply.cachable = refusal.cachable;
+		envelope.reply.stamp = refusal.stamp;
 		envelope.reply.bookmark = r->bookmark;
 		envelope.refusal = is_push(r->kind) ? ERROR_OK : r->error;
 	}

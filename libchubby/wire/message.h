@@ -51,7 +51,8 @@
 #define WIRE_CLAIM_REALM_MAX_BYTES 64
 #define WIRE_CLAIM_LIFE_MIN_NS NS_PER_S
 #define WIRE_CLAIM_LIFE_MAX_NS (NS_PER_S * 7 * 24 * 3600)
-#define WIRE_CLAIM_WAIT_MAX_NS (5 * NS_PER_S) /* the longest that the master holds a Claim */
+#define WIRE_CLAIM_WAIT_MAX_NS (5 * NS_PER_S)        /* the longest that the master holds a Claim */
+#define WIRE_CLAIM_LEAVE_TOKEN ((uint64_t)INT64_MAX) /* an Extend with it only ends a wait */
 #define WIRE_CLAIMS_PER_STREAM_MAX 10000 /* open Claim calls, beside the stream's other calls */
 
 /* Requests and replies have the same numbers. The comments name the body that is used. */
@@ -168,16 +169,25 @@ struct wire_acquire {
 	bool probe;
 };
 
+/* Shows that a request about a claim is not late: see `Stamp` in the protocol. */
+struct wire_stamp {
+	bool present;
+	struct epoch epoch;
+	uint64_t count;
+};
+
 /* The request of a Claim, an Extend or an Unclaim. */
 struct wire_claim {
 	struct bytes path, id, realm;
 	int64_t life_ns;        /* CLAIM, EXTEND */
 	uint64_t fencing_token; /* EXTEND; 0: any */
+	struct wire_stamp stamp;
 	/* The remaining fields belong to CLAIM. */
 	enum wire_lock_mode mode; /* FREE: exclusive */
 	bool try_only, ephemeral;
 	uint32_t pid;
 	int64_t wait_ns; /* 0: the call is not held */
+	uint64_t place;  /* not 0: the request continues a wait, and creates no claim */
 	struct bytes owner, host, command;
 };
 
@@ -780,6 +790,7 @@ struct reply {
 	/* OK: the revision, if the reply has one. */
 	uint64_t revision;
 	struct wire_bookmark bookmark; /* also of refusals; sent only in envelopes */
+	struct wire_stamp stamp;       /* replies about claims, and the refusal of a stale stamp */
 
 	union {
 		struct {
@@ -831,7 +842,8 @@ struct reply {
 		struct {
 			struct wire_grant grant; /* absent: the claim is queued */
 			int64_t held_ns, left_ns;
-			bool already_held;
+			uint64_t place;
+			bool already_held, is_next;
 		} claim; /* CLAIM, EXTEND */
 		struct {
 			bool released;

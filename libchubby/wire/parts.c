@@ -23,6 +23,12 @@ ERROR_TABLE(SAME_CODE)
  * know. */
 #define LOCK_MODE(m, f, s, at) ENUM_OR(m, f, s, at, WIRE_LOCK_EXCLUSIVE, WIRE_LOCK_UNKNOWN)
 
+static const struct field stamp_rows[] = {
+	U64(Stamp, epoch, wire_stamp, epoch),
+	U64(Stamp, count, wire_stamp, count),
+};
+const struct fields wire_stamp = FIELDS(stamp_rows);
+
 static const struct field error_rows[] = {
 	ERROR_NUMBER(Error, code, reply, error),
 	SHOWN(Error, message, reply, message, 4 * WIRE_TEXT_MAX_BYTES),
@@ -34,6 +40,7 @@ static const struct field error_rows[] = {
 	U32(Error, grpc_status, reply, grpc_status),
 	BYTES(Error, cell_id, reply, cell_id, WIRE_CELL_ID_BYTES),
 	BOOL(Error, cachable, reply, cachable),
+	MESSAGE_IF(Error, stamp, reply, stamp, &wire_stamp, stamp.present),
 };
 const struct fields wire_error = FIELDS(error_rows);
 

@@ -10,6 +10,7 @@
 #define CACHABLE(m) BOOL(m, cachable, reply, cachable)
 #define CELL_ID(m) BYTES(m, cell_id, reply, cell_id, WIRE_CELL_ID_BYTES)
 #define GRANT(m, at) MESSAGE_IF(m, grant, reply, at, &wire_grant, at.present)
+#define STAMP(m) MESSAGE_IF(m, stamp, reply, stamp, &wire_stamp, stamp.present)
 
 static const struct field find_master_rows[] = {
 	TEXT(FindMasterReply, address, reply, find_master.address, WIRE_ADDRESS_MAX_BYTES),
@@ -139,10 +140,14 @@ static const struct field claim_rows[] = {
 	MS_DOWN(ClaimReply, held_ms, reply, claim.held_ns),
 	MS_DOWN(ClaimReply, left_ms, reply, claim.left_ns),
 	BOOL(ClaimReply, already_held, reply, claim.already_held),
+	STAMP(ClaimReply),
+	U64(ClaimReply, place, reply, claim.place),
+	BOOL(ClaimReply, is_next, reply, claim.is_next),
 };
 
 static const struct field unclaim_rows[] = {
 	BOOL(UnclaimReply, released, reply, unclaim.released),
+	STAMP(UnclaimReply),
 };
 
 static const struct field report_death_rows[] = {

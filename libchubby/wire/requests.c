@@ -218,6 +218,7 @@ static const struct field watch_rows[] = {
 #define CLAIM_PATH(m) TEXT(m, path, request, claim.path, WIRE_PATH_MAX_BYTES)
 #define CLAIM_ID(m) TEXT(m, id, request, claim.id, WIRE_CLAIM_ID_MAX_BYTES)
 #define CLAIM_REALM(m) TEXT(m, realm, request, claim.realm, WIRE_CLAIM_REALM_MAX_BYTES)
+#define CLAIM_STAMP(m) MESSAGE_IF(m, stamp, request, claim.stamp, &wire_stamp, claim.stamp.present)
 
 static const struct field claim_rows[] = {
 	HEADER(ClaimRequest),
@@ -233,6 +234,8 @@ static const struct field claim_rows[] = {
 	U32(ClaimRequest, pid, request, claim.pid),
 	SHOWN(ClaimRequest, command, request, claim.command, WIRE_TEXT_MAX_BYTES),
 	CLAIM_REALM(ClaimRequest),
+	CLAIM_STAMP(ClaimRequest),
+	U64(ClaimRequest, place, request, claim.place),
 };
 
 static const struct field extend_rows[] = {
@@ -242,13 +245,12 @@ static const struct field extend_rows[] = {
 	CLAIM_REALM(ExtendRequest),
 	MS_UP(ExtendRequest, life_ms, request, claim.life_ns),
 	U64(ExtendRequest, fencing_token, request, claim.fencing_token),
+	CLAIM_STAMP(ExtendRequest),
 };
 
 static const struct field unclaim_rows[] = {
-	HEADER(UnclaimRequest),
-	CLAIM_PATH(UnclaimRequest),
-	CLAIM_ID(UnclaimRequest),
-	CLAIM_REALM(UnclaimRequest),
+	HEADER(UnclaimRequest),      CLAIM_PATH(UnclaimRequest),  CLAIM_ID(UnclaimRequest),
+	CLAIM_REALM(UnclaimRequest), CLAIM_STAMP(UnclaimRequest),
 };
 
 static const struct field report_death_rows[] = {

@@ -29,7 +29,7 @@ extern const struct fields wire_server_envelope;
 extern const struct fields wire_lane;
 
 extern const struct fields wire_stat;
-extern const struct fields wire_grant;
+extern const struct fields wire_grant, wire_stamp;
 extern const struct fields wire_event;
 extern const struct fields wire_held;
 extern const struct fields wire_invalidation;

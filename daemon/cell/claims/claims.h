@@ -16,25 +16,31 @@
  * CLAIM_WAIT_MS ahead, and stays when it is granted the lock. The next CLAIM or EXTEND *collects*
  * that grant: it replaces the deadline, on which no caller relies yet, by the requested life. From
  * then on the deadline never moves back. `created` says that this entry collected the grant, so a
- * grant without `created` was held already. The errors are:
+ * grant without `created` was held already. Without `instance` and `creates`, the entry can only
+ * continue an existing claim. The errors are:
  *
- *   BUSY                a refused try; an existing position is neither renewed nor removed
+ *   BUSY                a refused try; an existing position, which `session` names, is not renewed
  *   ALREADY_HELD        the id is in use with the other mode
  *   HANDLE_STALE        the node is missing without `creates`, or is not covered by the checked
  *                       rights; the master must check the request again
  *   RESOURCE_EXHAUSTED  CLAIMS_MAX, `principal_max`, or a full queue
  *   NOT_FOUND, NOT_DIRECTORY, WRONG_KIND, INVALID_PATH, STORAGE_FULL: as for ENTRY_NODE_CREATE
  *
- * ENTRY_EXTEND has the same result, or LOCK_LOST. With that error, `session` is set for a waiter.
+ * ENTRY_EXTEND has the same result, or LOCK_LOST. With that error, `session` names an uncollected
+ * claim.
  *
  * ENTRY_UNCLAIM always succeeds. result.session is the claim that it ended, or 0.
  *
  * ENTRY_CLAIM_CLOCK ends at most `expire_count` claims whose deadline is not after its reading, the
  * earliest first, until its batch is used up. result.generation is their number. Their effects have
  * the error DEADLINE_EXCEEDED. result.instance names a lock that has lost an uncollected holder.
- * With claim.instance, the entry instead ends the uncollected claims at the front of that lock, as
- * long as their number is at most `token` and they have at most `life_ms` left.
- * With `delays_through`, it also marks the lock-delays up to that revision (cell/delay_marks.c).
+ * With `absent`, the entry instead marks those claims as absent, unless they are collected, and
+ * takes back their grants. result.generation counts the list's elements that fitted into its batch.
+ * An absent waiter keeps its position and its deadline, but the lock passes over it until its next
+ * CLAIM. Masters use claim.instance only before CELL_FORMAT_ABSENCE. With that field, the entry
+ * instead ends the uncollected claims at the front of that lock, as long as their number is at most
+ * `token` and they have at most `life_ms` left. With `delays_through`, it also marks the
+ * lock-delays up to that revision (cell/delay_marks.c).
  *
  * Invariants (checked by cell_invariants)
  *   K1  a claim holds or awaits exactly one lock, without a lock-delay, and is not a keeper
@@ -53,6 +59,7 @@
 #define CLAIM_WAIT_MS INT64_C(10000)
 #define CLAIM_CLOCK_MAX_MS (INT64_C(1) << 42) /* 139 years; it also fits as nanoseconds */
 #define CLAIMS_MAX 100000
+#define CLAIM_ABSENT_MAX 256u /* in one entry */
 #define CLAIM_HANDLE ((struct handle_id){1})
 
 static inline bool entry_is_of_claims(const struct entry *e)

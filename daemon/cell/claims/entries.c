@@ -1,4 +1,4 @@
-/* Applies the entries about claims. A refusal changes nothing but the claim clock. */
+/* Applies the entries about claims. A refusal neither creates, renews nor ends a claim. */
 #include "cell/claims/claims_internal.h"
 #include "cell/locks.h"
 #include "cell/nodes.h"
@@ -52,21 +52,26 @@ static enum error claim_again(struct cell *c, const struct lock_user *user,
 			      const struct claim_change *change, struct result *r)
 {
 	const struct lock *l = user->node->node.lock;
-	enum lock_mode mode = l->mode;
+	const uint32_t at = user->holds ? 0 : lock_waiter_position(l, user->ticket);
 
-	if (!user->holds)
-		mode = l->waiters[lock_waiter_position(l, user->ticket)].mode;
-	if (mode != change->mode)
+	if (change->mode != (user->holds ? l->mode : l->waiters[at].mode))
 		return ERROR_ALREADY_HELD;
-	if (change->try_only && !user->holds)
+	if (!user->holds && l->waiters[at].is_absent) {
+		lock_set_absent(c, user->node, at, false);
+		lock_settle(c, user->node);
+	}
+	if (change->try_only && !user->holds) {
+		r->session = user->session;
 		return ERROR_BUSY;
+	}
 	renew(c, user, change, r);
 	return ERROR_OK;
 }
 
 static bool must_wait(const struct node *n, enum lock_mode mode)
 {
-	return n->lock != NULL && (n->lock->waiter_count > 0 || !lock_admits(n->lock, mode));
+	return n->lock != NULL &&
+	       (lock_has_present_waiters(n->lock) || !lock_admits(n->lock, mode));
 }
 
 /* Returns whether the rights that the master has checked cover this existing node. */
@@ -209,7 +214,7 @@ static enum error apply_extend(struct cell *c, const struct claim_change *change
 	const struct session *s = claim_named(c, cell_node_at(c, change->path), change);
 	const struct lock_user *user = s != NULL ? user_of(c, s) : NULL;
 
-	if (user != NULL && !user->holds)
+	if (s != NULL && !s->claim->collected)
 		r->session = s->id;
 	if (user == NULL || !user->holds)
 		return ERROR_LOCK_LOST;
@@ -288,8 +293,54 @@ static void expire(struct cell *c, const struct claim_change *change, struct res
 	r->generation = count;
 }
 
-/* Ends the claims at the front of a lock that the master has found abandoned. A claim whose caller
- * has returned since then is collected or has a later deadline, and stays with all behind it. */
+/* ---- passing over -------------------------------------------------------------------------- */
+
+static void mark_absent(struct cell *c, const struct session *s)
+{
+	struct lock_user *user = lock_user_find(c, s->id, s->claim->instance, CLAIM_HANDLE);
+	struct node_entry *n = user->node;
+	const struct lock *l = n->node.lock;
+
+	if (!user->holds) {
+		lock_set_absent(c, n, lock_waiter_position(l, user->ticket), true);
+	} else if (l->waiter_count == CELL_WAITERS_MAX) {
+		(void)drop(c, s, HOLD_TIMED_OUT, ERROR_DEADLINE_EXCEEDED);
+	} else {
+		c->steps_left -= moving_steps(l->holder_count + l->waiter_count);
+		history_note(c, n, lock_holder_position(l, user->grant), HOLD_TIMED_OUT);
+		lock_recall_grant(c, user);
+	}
+}
+
+/* The locks are settled last, so that no claim in the list is granted a lock. */
+static void pass_over(struct cell *c, const struct claim_change *change, struct result *r)
+{
+	struct node_entry *nodes[CLAIM_ABSENT_MAX];
+	uint32_t count = 0;
+
+	while (r->generation < change->absent_count && c->steps_left > 0) {
+		const struct session *s = cell_session(c, (struct session_id){
+								  change->absent[r->generation++]});
+		uint32_t i = 0;
+
+		/* The caller may have collected its grant since the master looked. */
+		if (s == NULL || s->claim == NULL || s->claim->collected)
+			continue;
+		nodes[count] = user_of(c, s)->node;
+		while (nodes[i] != nodes[count])
+			i++;
+		if (i == count)
+			c->steps_left -= moving_steps(nodes[count++]->node.lock->absent_count);
+		mark_absent(c, s);
+		c->steps_left -= CLAIM_END_STEPS;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		lock_settle(c, nodes[i]);
+}
+
+/* Before CELL_FORMAT_ABSENCE, a claim cannot be passed over and still keep its position. This ends
+ * the claims at the front of a lock that the master has found abandoned. A claim whose caller has
+ * returned since then is collected or has a later deadline, and stays with all behind it. */
 static void skip_abandoned(struct cell *c, const struct claim_change *change, struct result *r)
 {
 	const struct node *n = cell_node(c, change->instance);
@@ -313,14 +364,15 @@ static void skip_abandoned(struct cell *c, const struct claim_change *change, st
 
 /* ---- dispatch ------------------------------------------------------------------------------ */
 
-static bool is_sound(const struct entry *e)
+static bool is_sound(const struct cell *c, const struct entry *e)
 {
 	const struct claim_change *change = &e->claim;
 
 	if (e->session.n != 0 || change->clock_ms < 0 || change->clock_ms > CLAIM_CLOCK_MAX_MS)
 		return false;
 	if (e->kind == ENTRY_CLAIM_CLOCK)
-		return true;
+		return change->absent_count <=
+		       (c->meta.format >= CELL_FORMAT_ABSENCE ? CLAIM_ABSENT_MAX : 0);
 	if (!claim_identity_is_sound(change->principal, change->realm, change->id))
 		return false;
 	if (e->kind == ENTRY_UNCLAIM)
@@ -337,7 +389,7 @@ static bool is_sound(const struct entry *e)
 
 enum error apply_claim_entry(struct cell *c, const struct entry *e, struct result *r)
 {
-	if (c->meta.format < CELL_FORMAT_CLAIMS || !is_sound(e))
+	if (c->meta.format < CELL_FORMAT_CLAIMS || !is_sound(c, e))
 		return ERROR_MALFORMED;
 	if (e->claim.clock_ms > c->meta.claim_clock_ms)
 		c->meta.claim_clock_ms = e->claim.clock_ms;
@@ -349,6 +401,8 @@ enum error apply_claim_entry(struct cell *c, const struct entry *e, struct resul
 		return apply_extend(c, &e->claim, r);
 	if (e->kind == ENTRY_UNCLAIM)
 		apply_unclaim(c, &e->claim, r);
+	else if (e->claim.absent_count > 0)
+		pass_over(c, &e->claim, r);
 	else if (e->claim.instance != 0)
 		skip_abandoned(c, &e->claim, r);
 	else

@@ -118,6 +118,11 @@ struct open_call {
 		struct {
 			struct session_id session; /* HELD: the queued claim */
 			int64_t held_until_ns;     /* on the session clock */
+			int64_t life_ms;
+			uint64_t place;
+			bool is_last; /* the caller's wait ends with this call */
+			bool is_left; /* the caller has stopped waiting already */
+			bool is_stamped;
 		} claim;
 		struct wire_prune_batch prune;
 		enum lock_mode mode;       /* ACQUIRE */

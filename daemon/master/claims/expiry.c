@@ -26,6 +26,7 @@ void claims_begin(struct master *m)
 		.drift_ppm = m->config.drift_ppm,
 	};
 	m->claims.expiry = (struct claim_expiry){0};
+	claim_stamps_reset(&m->claims.stamps, m->epoch);
 }
 
 int64_t master_claim_clock_ms(const struct master *m)
@@ -45,7 +46,7 @@ static bool has_unmarked_delays(const struct master *m)
 	       m->delays.newest.n > cell_delays_marked(cell_meta(m->cell)).through.n;
 }
 
-int64_t claims_next(const struct master *m)
+static int64_t expiry_next(const struct master *m)
 {
 	const struct claim_expiry *x = &m->claims.expiry;
 	const struct cell_meta *meta = cell_meta(m->cell);
@@ -77,30 +78,32 @@ static void expiry_propose(struct master *m, const struct moment *at)
 	propose(m, at, &e);
 }
 
-void claims_tick(struct master *m, const struct moment *at)
+int64_t claims_next(const struct master *m)
 {
-	if (claims_next(m) <= m->session_now_ns)
-		expiry_propose(m, at);
+	return time_earlier(expiry_next(m), claim_absence_next(&m->claims.waiters));
 }
 
-void claim_expiry_applied(struct master *m, const struct entry *e)
+void claims_tick(struct master *m, const struct moment *at)
+{
+	if (expiry_next(m) <= m->session_now_ns)
+		expiry_propose(m, at);
+	claim_absence_tick(m, at);
+}
+
+static void expiry_applied(struct master *m, const struct entry *e)
 {
 	struct claim_expiry *x = &m->claims.expiry;
 	const int64_t busy_ns = m->session_now_ns - x->proposed_ns;
 
-	/* One skip can follow another indefinitely, so expiry does not wait for skips. */
-	if (e->claim.instance != 0)
-		return;
 	x->is_proposed = false;
 	x->is_behind = cell_claims_overdue(m->cell, e->claim.clock_ms, 1) > 0;
 	x->rest_until_ns = m->session_now_ns +
 			   (x->is_behind ? time_earlier(2 * busy_ns, REST_MAX_NS) : REST_MIN_NS);
 }
 
-/* While an abandoned claim blocks a lock, the callers behind it time out and abandon their claims
- * too. If each of those blocked the lock in turn, a steady stream of callers would never get it
- * again. After one uncollected grant, the lock goes to the first caller that still waits. */
-void claims_skip_abandoned(struct master *m, const struct moment *at, uint64_t instance)
+/* Stands in for absence.c until the cell has CELL_FORMAT_ABSENCE. After one uncollected grant has
+ * expired, the lock goes to the first caller that has an open call, and those before it end. */
+static void skip_abandoned(struct master *m, const struct moment *at, uint64_t instance)
 {
 	const struct node *n = instance != 0 ? cell_node(m->cell, instance) : NULL;
 	struct entry e = {.kind = ENTRY_CLAIM_CLOCK, .guard_epoch = m->epoch};
@@ -110,8 +113,11 @@ void claims_skip_abandoned(struct master *m, const struct moment *at, uint64_t i
 				   .instance = instance};
 	for (; c->expire_count < EXPIRED_AT_ONCE; c->expire_count++) {
 		const struct session *s = cell_claim_uncollected_at(m->cell, n, c->expire_count);
+		const struct claim_waiter *w = s != NULL ? claim_waiter_find(&m->claims.waiters,
+									     s->id)
+							 : NULL;
 
-		if (s == NULL || claim_has_held_call(&m->claims.waiters, s->id))
+		if (s == NULL || (w != NULL && w->call_count > 0))
 			break;
 		c->token.n = s->id.n;
 		c->life_ms = time_later(c->life_ms, s->claim->deadline_ms - c->clock_ms);
@@ -122,8 +128,24 @@ void claims_skip_abandoned(struct master *m, const struct moment *at, uint64_t i
 	propose(m, at, &e);
 }
 
-void claim_expiry_refused(struct claim_expiry *x, int64_t session_ns)
+void claim_clock_applied(struct master *m, const struct moment *at, const struct entry *e,
+			 const struct result *r)
 {
-	x->is_proposed = false;
-	x->rest_until_ns = session_ns + RETRY_AFTER_NS;
+	/* One skip can follow another indefinitely, so expiry does not wait for skips. */
+	if (e->claim.absent_count > 0)
+		claim_absence_decided(m, e, r);
+	else if (e->claim.instance == 0)
+		expiry_applied(m, e);
+	if (cell_meta(m->cell)->format < CELL_FORMAT_ABSENCE)
+		skip_abandoned(m, at, r->instance);
+}
+
+void claim_clock_refused(struct master *m, const struct entry *e)
+{
+	if (e->claim.absent_count > 0) {
+		claim_absence_decided(m, e, NULL);
+		return;
+	}
+	m->claims.expiry.is_proposed = false;
+	m->claims.expiry.rest_until_ns = m->session_now_ns + RETRY_AFTER_NS;
 }

@@ -4,6 +4,27 @@
 
 const char claim_no_directory[] =
 	"the lock's directory does not exist: create it with `chubby mkdir -p`";
+const char claim_was_released[] = "the claim was released or revoked while it was waiting";
+
+/* A place is the earliest reading of the claim clock at which the claim can expire, even if the
+ * next request collects a grant for a short life. Before CELL_FORMAT_ABSENCE, a waiter can be
+ * skipped at any time. */
+static uint64_t place_of(const struct master *m, const struct open_call *c, const struct session *s)
+{
+	if (cell_meta(m->cell)->format < CELL_FORMAT_ABSENCE)
+		return 1;
+	return (uint64_t)time_earlier(s->claim->deadline_ms,
+				      master_claim_clock_ms(m) + c->claim.life_ms);
+}
+
+/* Returns whether a missing claim cannot have expired. A place that is too far ahead comes from
+ * before a restore. */
+static bool place_is_valid(const struct master *m, uint64_t place)
+{
+	const uint64_t clock_ms = (uint64_t)cell_meta(m->cell)->claim_clock_ms;
+
+	return place > clock_ms && place <= clock_ms + CLAIM_WAIT_MS;
+}
 
 struct reply claim_reply(const struct master *m, const struct moment *at, const struct open_call *c,
 			 struct session_id claim)
@@ -12,9 +33,28 @@ struct reply claim_reply(const struct master *m, const struct moment *at, const 
 	struct reply out = {.kind = c->kind, .revision = cell_meta(m->cell)->revision.n};
 
 	out.claim.held_ns = at->now_ns - c->received_ns;
-	if (s != NULL)
-		out.claim.left_ns = claim_left_ns(m, s);
+	out.stamp = claim_stamp_now(&m->claims.stamps);
+	if (s == NULL)
+		return out;
+	out.claim.left_ns = claim_left_ns(m, s);
+	if (!s->claim->collected) {
+		out.claim.place = place_of(m, c, s);
+		out.claim.is_next = cell_holder(m->cell, s->claim->instance, claim, CLAIM_HANDLE) !=
+				    NULL;
+	}
 	return out;
+}
+
+void claim_reply_stale(struct master *m, struct call_id call, enum message_kind kind)
+{
+	reply_with(
+		m, call, true,
+		&(struct reply){
+			.kind = kind,
+			.error = ERROR_UNAVAILABLE,
+			.message = bytes_of_text(
+				"the request may be a late copy; send it again with the new stamp"),
+			.stamp = claim_stamp_now(&m->claims.stamps)});
 }
 
 void claim_reply_retry(struct master *m, struct call_id call, enum message_kind kind,
@@ -43,6 +83,16 @@ static void refuse(struct master *m, const struct open_call *c, enum error error
 
 	switch (error) {
 	case ERROR_HANDLE_STALE:
+		if (place_is_valid(m, c->claim.place)) {
+			error = ERROR_CANCELLED;
+			why = claim_was_released;
+			break;
+		}
+		if (c->claim.place != 0) {
+			error = ERROR_LOCK_LOST;
+			why = "the claim no longer has a place in the queue: join it again";
+			break;
+		}
 		claim_reply_retry(m, c->call, c->kind,
 				  "the lock's node has just changed; send the request again");
 		return;
@@ -95,6 +145,7 @@ void unclaim_applied(struct master *m, const struct moment *at, const struct ope
 {
 	struct reply out = plain_reply(m, c, r);
 
+	out.stamp = claim_stamp_now(&m->claims.stamps);
 	out.unclaim.released = r->session.n != 0;
 	reply_with(m, c->call, false, &out);
 }

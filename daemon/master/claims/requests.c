@@ -17,8 +17,8 @@ _Static_assert(WIRE_CLAIM_LIFE_MAX_NS / NS_PER_MS == CLAIM_LIFE_MAX_MS, "lives h
 /* A request while it becomes an entry. */
 struct draft {
 	struct entry entry;
-	const struct node *node; /* NULL: it does not exist */
-	bool claim_exists;
+	const struct node *node;     /* NULL: it does not exist */
+	const struct session *claim; /* NULL: it does not exist */
 };
 
 static bool request_is_valid(struct master *m, const struct inbound *in)
@@ -64,19 +64,23 @@ static bool draft_begin(struct master *m, struct inbound *in, enum entry_kind ki
 	if (kind != ENTRY_UNCLAIM)
 		c->life_ms = (r->claim.life_ns + NS_PER_MS - 1) / NS_PER_MS;
 	d->node = cell_node_at(m->cell, path);
-	d->claim_exists = d->node != NULL && cell_claim(m->cell, d->node->instance, c->principal,
-							c->realm, c->id) != NULL;
+	d->claim = d->node != NULL
+			   ? cell_claim(m->cell, d->node->instance, c->principal, c->realm, c->id)
+			   : NULL;
 	/* A principal that has lost its right may still release its own claim. */
-	if ((kind == ENTRY_UNCLAIM && d->claim_exists) ||
-	    path_allowed(m, r->principal, path, HANDLE_WRITE, &why))
+	if ((kind != ENTRY_UNCLAIM || d->claim == NULL) &&
+	    !path_allowed(m, r->principal, path, HANDLE_WRITE, &why))
+		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
+	else if (!claim_stamp_is_current(&m->claims.stamps, c, in->stream, r->claim.stamp))
+		claim_reply_stale(m, in->call, r->kind);
+	else
 		return true;
-	reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
 	return false;
 }
 
 static bool caller_has_room(struct master *m, const struct quota *q, const struct draft *d)
 {
-	const bool is_new = d->entry.kind == ENTRY_CLAIM && !d->claim_exists;
+	const bool is_new = d->entry.kind == ENTRY_CLAIM && d->claim == NULL;
 
 	if (!admission_is_idle(&q->admission, &m->calls) &&
 	    (quota_is_reached(q, QUOTA_PENDING) ||
@@ -90,6 +94,7 @@ static bool caller_has_room(struct master *m, const struct quota *q, const struc
 /* An earlier copy of the request may be in the log, so overload is never a final answer. */
 static void draft_propose(struct master *m, struct inbound *in, struct draft *d)
 {
+	const struct wire_claim *asked = &in->r->claim;
 	struct quota *q = quota_of_caller(m, in);
 	struct open_call *c;
 
@@ -101,13 +106,20 @@ static void draft_propose(struct master *m, struct inbound *in, struct draft *d)
 	}
 	if (d->entry.kind == ENTRY_CLAIM)
 		lock_delay_end_if_over(m, in->at, d->node);
+	if (d->entry.kind == ENTRY_CLAIM && d->claim != NULL)
+		claim_caller_returns(m, claim_waiter_find(&m->claims.waiters, d->claim->id));
+	claim_stamps_note(&m->claims.stamps, &d->entry.claim, in->stream);
 	q->admission.latest_origin = propose(m, in->at, &d->entry);
 	c = call_pend(m, in, q->admission.latest_origin);
 	quota_call(c, q, QUOTA_PENDING);
 	c->may_repeat = true;
 	c->instance = d->node != NULL ? d->node->instance : 0;
 	c->claim.held_until_ns = m->session_now_ns +
-				 time_earlier(in->r->claim.wait_ns, WIRE_CLAIM_WAIT_MAX_NS);
+				 time_earlier(asked->wait_ns, WIRE_CLAIM_WAIT_MAX_NS);
+	c->claim.life_ms = d->entry.claim.life_ms;
+	c->claim.place = asked->place;
+	c->claim.is_last = asked->wait_ns > 0 && asked->wait_ns < WIRE_CLAIM_WAIT_MAX_NS;
+	c->claim.is_stamped = asked->stamp.present;
 }
 
 /* Decides whether the entry may create its file. Such an entry waits for clients that have cached
@@ -122,7 +134,7 @@ static bool draft_plan_creation(struct master *m, const struct inbound *in, stru
 		const struct cached_path *p = cached_path_find(&m->cache, c->path);
 
 		c->instance = d->node->instance;
-		c->creates = !d->claim_exists && p != NULL && p->deletions > 0 &&
+		c->creates = d->claim == NULL && p != NULL && p->deletions > 0 &&
 			     !access_is_acl_path(c->path) &&
 			     creation_allowed(m, c->principal, c->path, NULL);
 		return true;
@@ -145,7 +157,9 @@ void claim_request(struct master *m, struct inbound *in)
 	struct draft d;
 	struct claim_change *c = &d.entry.claim;
 
-	if (!draft_begin(m, in, ENTRY_CLAIM, &d) || !draft_plan_creation(m, in, &d))
+	/* Without a plan, the entry cannot create a claim, even if a release precedes it. */
+	if (!draft_begin(m, in, ENTRY_CLAIM, &d) ||
+	    (asked->place == 0 && !draft_plan_creation(m, in, &d)))
 		return;
 	c->mode = asked->mode == WIRE_LOCK_SHARED ? LOCK_SHARED : LOCK_EXCLUSIVE;
 	c->try_only = asked->try_only;
@@ -179,7 +193,7 @@ void unclaim_request(struct master *m, struct inbound *in)
 		return;
 	changes_withdraw_claim(m, in->at, c);
 	/* Cached readers must not delay a release. If there are any, the file is deleted later. */
-	c->reaps = d.claim_exists && d.node->ephemeral && d.node->kind == NODE_FILE;
+	c->reaps = d.claim != NULL && d.node->ephemeral && d.node->kind == NODE_FILE;
 	if (c->reaps && change_may_wait(m, in, &d.entry))
 		c->reaps = false;
 	draft_propose(m, in, &d);

@@ -4,14 +4,10 @@
  */
 #include "master/master_internal.h"
 
-struct claim_waiter {
-	uint64_t claim;          /* key: its session number */
-	struct open_call *calls; /* a list, which is never empty */
-	uint32_t call_count;
-	UT_hash_handle hh;
-};
+/* A new master cannot know how long a caller has paused before, and assumes at most this. */
+#define INHERITED_PAUSE_NS NS_PER_S
 
-static struct claim_waiter *waiter_find(const struct claim_waiters *all, struct session_id claim)
+struct claim_waiter *claim_waiter_find(const struct claim_waiters *all, struct session_id claim)
 {
 	struct claim_waiter *w;
 
@@ -19,85 +15,139 @@ static struct claim_waiter *waiter_find(const struct claim_waiters *all, struct 
 	return w;
 }
 
-bool claim_has_held_call(const struct claim_waiters *all, struct session_id claim)
+static struct claim_waiter *waiter_ensure(struct master *m, const struct result *r)
 {
-	return waiter_find(all, claim) != NULL;
+	struct claim_waiter *w = claim_waiter_find(&m->claims.waiters, r->session);
+
+	if (w != NULL)
+		return w;
+	w = mem_zalloc(sizeof(*w));
+	w->claim = r->session.n;
+	w->left_ns = TIME_NEVER;
+	w->timer = (struct timer){.kind = TIMER_CLAIM_CALLER, .owner = w};
+	if (r->session.n != r->revision.n)
+		w->pause_ns = time_earlier(m->session_now_ns - m->claims.clock.began_session_ns,
+					   INHERITED_PAUSE_NS);
+	HASH_ADD(hh, m->claims.waiters.by_claim, claim, sizeof(w->claim), w);
+	return w;
 }
 
-static void waiters_add(struct claim_waiters *all, struct open_call *c)
+static bool is_waiting(const struct master *m, const struct claim_waiter *w)
 {
-	struct claim_waiter *w = waiter_find(all, c->claim.session);
+	const struct session *s = cell_session(m->cell, (struct session_id){w->claim});
 
-	if (w == NULL) {
-		w = mem_zalloc(sizeof(*w));
-		w->claim = c->claim.session.n;
-		HASH_ADD(hh, all->by_claim, claim, sizeof(w->claim), w);
-	}
-	DL_APPEND2(w->calls, c, prev_held, next_held);
-	w->call_count++;
-	all->call_count++;
+	return s != NULL && !s->claim->collected;
 }
 
-void claim_waiters_remove(struct claim_waiters *all, struct open_call *c)
+/* Follows the end of a call, or of the wait. It may free `w`. */
+static void waiter_review(struct master *m, struct claim_waiter *w)
 {
-	struct claim_waiter *w = waiter_find(all, c->claim.session);
-
-	CHECK(w != NULL);
-	DL_DELETE2(w->calls, c, prev_held, next_held);
-	all->call_count--;
-	if (--w->call_count > 0)
+	if (is_waiting(m, w)) {
+		if (w->call_count == 0)
+			claim_caller_leaves(m, w);
 		return;
-	HASH_DEL(all->by_claim, w);
+	}
+	claim_absence_cancel(m, w);
+	if (w->call_count > 0)
+		return;
+	HASH_DEL(m->claims.waiters.by_claim, w);
 	free(w);
 }
 
-void claim_waiters_clear(struct claim_waiters *all)
+void claim_waiters_remove(struct master *m, struct open_call *c)
 {
-	struct claim_waiter *w = all->by_claim, *next;
+	struct claim_waiter *w = claim_waiter_find(&m->claims.waiters, c->claim.session);
 
-	HASH_CLEAR(hh, all->by_claim);
+	CHECK(w != NULL);
+	DL_DELETE2(w->calls, c, prev_held, next_held);
+	m->claims.waiters.call_count--;
+	w->call_count--;
+	waiter_review(m, w);
+}
+
+void claim_waiters_clear(struct master *m)
+{
+	struct claim_waiter *w = m->claims.waiters.by_claim, *next;
+
+	HASH_CLEAR(hh, m->claims.waiters.by_claim);
 	for (; w != NULL; w = next) {
 		next = w->hh.next;
+		timers_cancel(&m->timers, &w->timer);
 		free(w);
 	}
-	all->call_count = 0;
+	m->claims.waiters = (struct claim_waiters){0};
 }
 
-static bool may_hold(const struct master *m, const struct open_call *c)
+void claim_calls_wake(struct master *m, const struct claim_waiter *w)
 {
-	const struct claim_waiter *w = waiter_find(&m->claims.waiters, c->claim.session);
-
-	return m->calls.count <= m->config.limits.held && !quota_is_reached(c->quota, QUOTA_HELD) &&
-	       (w == NULL || w->call_count < CLAIM_HELD_CALLS_MAX);
+	for (struct open_call *c = w->calls; c != NULL; c = c->next_held)
+		timers_set(&m->timers, &c->timer, m->session_now_ns);
 }
 
-static void hold(struct master *m, struct open_call *c)
+static bool may_hold(const struct master *m, const struct claim_waiter *w,
+		     const struct open_call *c)
+{
+	return m->calls.count <= m->config.limits.held && !quota_is_reached(c->quota, QUOTA_HELD) &&
+	       w->call_count < CLAIM_HELD_CALLS_MAX;
+}
+
+static void hold(struct master *m, struct claim_waiter *w, struct open_call *c)
 {
 	call_hold_after_entry(&m->calls, c);
-	waiters_add(&m->claims.waiters, c);
+	DL_APPEND2(w->calls, c, prev_held, next_held);
+	w->call_count++;
+	m->claims.waiters.call_count++;
+	claim_caller_returns(m, w);
 	c->timer.kind = TIMER_CLAIM;
 	timers_set(&m->timers, &c->timer, c->claim.held_until_ns);
 }
 
-/* A stream cannot cancel a call, so a gateway whose client has hung up sends an Extend instead.
- * Callers that still wait repeat their requests, and otherwise the claim counts as abandoned. */
-static void held_calls_end(struct master *m, struct session_id claim)
+/* Tells the caller that it is queued, and notes for how long it may then take to come back. */
+static void answer_queued(struct master *m, struct claim_waiter *w, const struct open_call *c,
+			  const struct reply *queued)
 {
-	const struct claim_waiter *w = waiter_find(&m->claims.waiters, claim);
+	const int64_t return_ns = m->session_now_ns + CLAIM_RETURN_NS;
 
-	for (struct open_call *c = w != NULL ? w->calls : NULL; c != NULL; c = c->next_held)
-		timers_set(&m->timers, &c->timer, m->session_now_ns);
+	if (c->claim.is_left)
+		w->expected_ns = 0;
+	else if (!c->claim.is_last || (queued->claim.is_next && c->claim.is_stamped))
+		w->expected_ns = return_ns;
+	else /* A client without stamps does not know `is_next`, and stops when its time is up. */
+		w->expected_ns = time_earlier(return_ns, c->claim.held_until_ns);
+	reply_with(m, c->call, true, queued);
+}
+
+/* Takes a request that has not queued its claim. A stream cannot cancel a call, so a client whose
+ * caller has gone sends an Extend instead. Other callers with that id repeat their requests. */
+static void not_queued(struct master *m, const struct open_call *c, const struct result *r)
+{
+	struct claim_waiter *w = claim_waiter_find(&m->claims.waiters, r->session);
+
+	if (w == NULL)
+		return;
+	w->expected_ns = 0;
+	if (c->kind == MESSAGE_EXTEND && r->error == ERROR_LOCK_LOST) {
+		for (struct open_call *held = w->calls; held != NULL; held = held->next_held)
+			held->claim.is_left = true;
+		claim_calls_wake(m, w);
+	}
+	waiter_review(m, w);
 }
 
 bool claim_call_queued(struct master *m, const struct moment *at, struct open_call *c,
 		       const struct result *r)
 {
+	struct claim_waiter *w;
 	struct reply queued;
 
-	if (c->kind == MESSAGE_EXTEND && r->error == ERROR_LOCK_LOST)
-		held_calls_end(m, r->session);
-	if (c->kind != MESSAGE_CLAIM || r->error != ERROR_OK || r->ticket.n == 0)
+	if (c->kind != MESSAGE_CLAIM && c->kind != MESSAGE_EXTEND)
 		return false;
+	if (r->error != ERROR_OK || r->ticket.n == 0) {
+		not_queued(m, c, r);
+		return false;
+	}
+	w = waiter_ensure(m, r);
+	w->expected_ns = 0;
 	c->claim.session = r->session;
 	queued = claim_reply(m, at, c, r->session);
 	slow_check(m, at, c);
@@ -108,38 +158,45 @@ bool claim_call_queued(struct master *m, const struct moment *at, struct open_ca
 		m->current_subject = NULL;
 		lock_delay_has_waiter(m, cell_node(m->cell, r->instance));
 	}
-	if (c->call.n == 0 || c->claim.held_until_ns <= m->session_now_ns) {
-		reply_with(m, c->call, true, &queued);
-	} else if (may_hold(m, c)) {
-		hold(m, c);
+	c->claim.is_left = c->call.n == 0;
+	if (c->claim.is_left || c->claim.held_until_ns <= m->session_now_ns) {
+		answer_queued(m, w, c, &queued);
+	} else if (may_hold(m, w, c)) {
+		hold(m, w, c);
 		return true;
 	} else {
 		m->limited[QUOTA_HELD]++;
+		w->expected_ns = m->session_now_ns + CLAIM_RETURN_NS;
 		claim_reply_retry(m, c->call, c->kind,
 				  "the claim is queued, but too many calls are waiting; send the "
 				  "request again");
 	}
 	call_done(m, c);
+	waiter_review(m, w);
 	return true;
 }
 
 void claim_effect_seen(struct master *m, const struct effect *e)
 {
-	const struct claim_waiter *w = waiter_find(&m->claims.waiters, e->session);
+	struct claim_waiter *w = claim_waiter_find(&m->claims.waiters, e->session);
+	const bool has_ended = cell_session(m->cell, e->session) == NULL;
 	enum error outcome = ERROR_CANCELLED;
 
 	/* The entry that granted the lock may also have ended the claim. */
-	if (e->kind == EFFECT_GRANTED && cell_session(m->cell, e->session) != NULL)
+	if (e->kind == EFFECT_GRANTED && !has_ended)
 		audit_granted(m, e);
-	/* A caller whose place has expired may simply join the queue again. */
+	if (w == NULL)
+		return;
+	/* A caller whose place has expired learns of that from its next request. */
 	if (e->kind == EFFECT_GRANTED || e->error == ERROR_DEADLINE_EXCEEDED)
 		outcome = ERROR_OK;
 	else if (e->error == ERROR_HANDLE_STALE)
 		outcome = ERROR_HANDLE_STALE;
-	for (struct open_call *c = w != NULL ? w->calls : NULL; c != NULL; c = c->next_held) {
+	for (struct open_call *c = w->calls; c != NULL; c = c->next_held)
 		c->outcome = outcome;
-		timers_set(&m->timers, &c->timer, m->session_now_ns);
-	}
+	claim_calls_wake(m, w);
+	if (has_ended)
+		waiter_review(m, w);
 }
 
 void claim_call_answer(struct master *m, const struct moment *at, struct open_call *c)
@@ -147,12 +204,13 @@ void claim_call_answer(struct master *m, const struct moment *at, struct open_ca
 	const struct reply queued = claim_reply(m, at, c, c->claim.session);
 
 	if (c->outcome == ERROR_OK)
-		reply_with(m, c->call, true, &queued);
+		answer_queued(m, claim_waiter_find(&m->claims.waiters, c->claim.session), c,
+			      &queued);
 	else
 		reply_error(m, c->call, c->kind, c->outcome,
 			    c->outcome == ERROR_HANDLE_STALE
 				    ? "the lock's node was deleted while the claim was waiting"
-				    : "the claim was released or revoked while it was waiting");
-	claim_waiters_remove(&m->claims.waiters, c);
+				    : claim_was_released);
+	claim_waiters_remove(m, c);
 	call_done(m, c);
 }

@@ -104,12 +104,12 @@ bool lock_repeated(struct master *m, struct inbound *in, struct open_call *c)
 /* Returns the node of a Claim that may be queued, or NULL. */
 static const struct node *claim_queues_at(const struct cell *cell, const struct claim_change *c)
 {
-	const struct session *s = cell_claim(cell, c->instance, c->principal, c->realm, c->id);
+	const struct node *n = c->try_only ? NULL : cell_node_at(cell, c->path);
+	const struct session *s = n != NULL ? cell_claim(cell, n->instance, c->principal, c->realm,
+							 c->id)
+					    : NULL;
 
-	if (c->try_only ||
-	    (s != NULL && cell_holder(cell, c->instance, s->id, CLAIM_HANDLE) != NULL))
-		return NULL;
-	return cell_node(cell, c->instance);
+	return s != NULL && cell_holder(cell, n->instance, s->id, CLAIM_HANDLE) != NULL ? NULL : n;
 }
 
 bool master_can_wait(const struct master *m, const struct entry *e)
@@ -120,7 +120,7 @@ bool master_can_wait(const struct master *m, const struct entry *e)
 
 	if (e->kind == ENTRY_CLAIM)
 		n = claim_queues_at(m->cell, &e->claim);
-	return n != NULL && n->lock != NULL && n->lock->waiter_count > 0;
+	return n != NULL && n->lock != NULL && lock_has_present_waiters(n->lock);
 }
 
 struct wire_grant holder_grant(struct master *m, uint64_t instance, const struct lock_holder *h)

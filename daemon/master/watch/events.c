@@ -289,6 +289,14 @@ static void note_lock(struct master *m, enum change_kind kind, const struct node
 				      .path = n->path});
 }
 
+/* A new holder may have waiters at once, because it was queued or has passed absent ones. */
+static void note_locked(struct master *m, const struct node *n)
+{
+	note_lock(m, CHANGE_LOCKED, n);
+	if (n != NULL && n->lock->waiter_count > 0)
+		note_lock(m, CHANGE_CONTENDED, n);
+}
+
 /* Notes locks that were free and are held now, and requests that met a holder. */
 static void note_acquire(struct master *m, const struct result *r)
 {
@@ -297,14 +305,13 @@ static void note_acquire(struct master *m, const struct result *r)
 	if (r->error == ERROR_BUSY || r->ticket.n != 0)
 		note_lock(m, CHANGE_CONTENDED, n);
 	else if (result_joins_lock(r) && r->grant.revision.n == r->token.n)
-		note_lock(m, CHANGE_LOCKED, n);
+		note_locked(m, n);
 }
 
 /* A Claim that only renews its hold or its place in the queue causes no event. */
 static void note_claim(struct master *m, const struct result *r)
 {
-	if (r->error == ERROR_BUSY || r->ticket.n == r->revision.n ||
-	    r->grant.revision.n == r->revision.n)
+	if (r->error == ERROR_BUSY || r->session.n == r->revision.n)
 		note_acquire(m, r);
 }
 
@@ -325,9 +332,7 @@ static void note_granted(struct master *m, const struct effect *f)
 	    n->lock->holders[0].session.n != f->session.n ||
 	    n->lock->holders[0].handle.n != f->handle.n)
 		return;
-	note_lock(m, CHANGE_LOCKED, n);
-	if (n->lock->waiter_count > 0)
-		note_lock(m, CHANGE_CONTENDED, n);
+	note_locked(m, n);
 }
 
 static void note_multi(struct master *m, const struct entry *e, const struct result *r)
@@ -345,7 +350,7 @@ static void note_multi(struct master *m, const struct entry *e, const struct res
 
 		if (h != NULL && h == &n->lock->holders[0] &&
 		    h->grant.revision.n == n->lock->period.n)
-			note_lock(m, CHANGE_LOCKED, n);
+			note_locked(m, n);
 	}
 }
 

@@ -151,7 +151,8 @@ static void look_for_expired_claims(struct meters *m, const struct cell *cell,
 	for (uint32_t i = 0; i < o->effect_count; i++) {
 		const struct effect *f = &o->effects[i];
 
-		if (f->kind == EFFECT_HOLD_ENDED && f->of_claim && expired++ == 0)
+		if (f->kind == EFFECT_HOLD_ENDED && f->of_claim && f->ticket.n == 0 &&
+		    expired++ == 0)
 			lock_name(cell_meta(cell)->name, cell_node(cell, f->instance), lock);
 	}
 	m->claims_expired += expired;
@@ -167,9 +168,9 @@ static void count_grants(struct meters *m, const struct entry *entry, const stru
 	if (entry_acquisition(entry) != NULL && !o->repeated && result_joins_lock(&o->result) &&
 	    o->result.ticket.n == 0)
 		m->grants++;
-	/* A grant from an earlier revision was counted when it was made. */
+	/* A claim that was queued is counted by the effect of its grant. */
 	if (entry->kind == ENTRY_CLAIM && o->result.error == ERROR_OK &&
-	    o->result.grant.revision.n == o->result.revision.n)
+	    o->result.grant.revision.n == o->result.session.n)
 		m->grants++;
 	for (uint32_t i = 0; i < o->effect_count; i++) {
 		if (o->effects[i].kind != EFFECT_GRANTED)

@@ -1,0 +1,77 @@
+#include "master/claims/stamps.h"
+
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "base/check.h"
+
+/* Two claims with the same key share a record, which can only cause a needless refusal. */
+struct claim_stamp_record {
+	uint64_t key, count;
+	struct stream_id stream;
+};
+
+/* The oldest record is replaced, so its count is at least that of every forgotten one. */
+struct claim_stamp_set {
+	struct claim_stamp_record ways[CLAIM_STAMP_WAYS];
+};
+
+static uint64_t key_of(const struct claim_change *claim)
+{
+	const struct bytes parts[] = {claim->path, claim->principal, claim->realm, claim->id};
+	uint64_t key = 0;
+
+	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+		key = XXH3_64bits_withSeed(parts[i].data, parts[i].size, key);
+	return key;
+}
+
+/* Returns the record of that key, or else the oldest one in its set. */
+static struct claim_stamp_record *record_for(const struct claim_stamps *s, uint64_t key)
+{
+	struct claim_stamp_record *ways = s->sets[key % CLAIM_STAMP_SETS].ways, *oldest = ways;
+
+	for (int i = 0; i < CLAIM_STAMP_WAYS; i++) {
+		if (ways[i].key == key)
+			return &ways[i];
+		if (ways[i].count < oldest->count)
+			oldest = &ways[i];
+	}
+	return oldest;
+}
+
+void claim_stamps_reset(struct claim_stamps *s, struct epoch epoch)
+{
+	free(s->sets);
+	*s = (struct claim_stamps){.epoch = epoch};
+}
+
+struct wire_stamp claim_stamp_now(const struct claim_stamps *s)
+{
+	return (struct wire_stamp){.present = true, .epoch = s->epoch, .count = s->count};
+}
+
+bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_change *claim,
+			    struct stream_id stream, struct wire_stamp stamp)
+{
+	const uint64_t key = key_of(claim);
+	const struct claim_stamp_record *r = s->sets != NULL ? record_for(s, key) : NULL;
+
+	if (!stamp.present)
+		return true;
+	if (r != NULL && r->key == key && stream.n != 0 && r->stream.n == stream.n)
+		return true;
+	if (stamp.epoch.n != s->epoch.n || stamp.count > s->count)
+		return false;
+	return r == NULL || stamp.count >= r->count;
+}
+
+void claim_stamps_note(struct claim_stamps *s, const struct claim_change *claim,
+		       struct stream_id stream)
+{
+	const uint64_t key = key_of(claim);
+
+	if (s->sets == NULL)
+		s->sets = mem_zalloc(CLAIM_STAMP_SETS * sizeof(s->sets[0]));
+	*record_for(s, key) = (struct claim_stamp_record){key, ++s->count, stream};
+}

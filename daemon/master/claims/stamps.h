@@ -1,0 +1,38 @@
+/*
+ * stamps: recognizes late requests about claims, such as a copy on an abandoned connection.
+ *
+ * The master counts the requests about claims that it accepts, and records for each claim the count
+ * of the latest one. Replies carry the current count as a stamp, which the client repeats in its
+ * next request. A stamp that is at least the claim's record proves that the request was sent after
+ * that latest one was accepted. So does arriving on the same stream, which keeps the order. Any
+ * other request is refused with a new stamp. A sender that still wants it sends it again, whereas
+ * nobody does so for a late copy.
+ *
+ * Nothing is replicated, because a stamp is valid only in its epoch. The table has a fixed size,
+ * and a forgotten record costs at most one more round trip. test/model/claim_stamps.c is the model.
+ */
+#ifndef CHUBBY_MASTER_CLAIM_STAMPS_H
+#define CHUBBY_MASTER_CLAIM_STAMPS_H
+
+#include "master/master.h"
+
+#define CLAIM_STAMP_SETS 16384
+#define CLAIM_STAMP_WAYS 4
+
+struct claim_stamps {
+	struct epoch epoch;
+	uint64_t count;
+	struct claim_stamp_set *sets; /* owned; NULL until the first request */
+};
+
+/* Forgets all records, and frees their memory. */
+void claim_stamps_reset(struct claim_stamps *s, struct epoch epoch);
+struct wire_stamp claim_stamp_now(const struct claim_stamps *s);
+/* Returns whether the request may take effect. That is always true without a stamp. */
+bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_change *claim,
+			    struct stream_id stream, struct wire_stamp stamp);
+/* Notes an accepted request, with or without a stamp. */
+void claim_stamps_note(struct claim_stamps *s, const struct claim_change *claim,
+		       struct stream_id stream);
+
+#endif
