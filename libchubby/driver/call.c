@@ -114,6 +114,7 @@ static void claim_give_back(struct chubby *cell, const struct wire_claim *claim,
 {
 	const struct client_request ask = {
 		.request = {.kind = MESSAGE_UNCLAIM, .claim = *claim},
+		.lock.claim_id_is_private = true,
 		.deadline_ns = TIME_NEVER,
 	};
 	struct chubby_call *call = client_call_new(cell, NULL, &ask);
@@ -147,7 +148,7 @@ static void dispose(const struct chubby_call *call, post_function *post)
 			  &a->acquire.grant, post);
 	else if (kind == MESSAGE_MULTI)
 		multi_dispose(call, post);
-	else if (call->lock.claim_id_is_private && a->claim.grant.present)
+	else if (kind == MESSAGE_CLAIM && call->lock.claim_id_is_private && a->claim.grant.present)
 		claim_give_back(call->cell, &call->request.claim, post);
 }
 

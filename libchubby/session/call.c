@@ -111,7 +111,7 @@ uint64_t session_call(struct session *s, int64_t now_ns, const struct session_re
 	c->wait_until_ns = r->wait_until_ns;
 	if (r->ephemeral_path.size > 0)
 		ephemeral_begin(s, c, r);
-	if (r->request->kind == MESSAGE_CLAIM)
+	if (call_is_about_claim(c))
 		claim_call_begin(s, c, r);
 	call_deadline_set(s, c, r->deadline_ns);
 	if (r->request->kind == MESSAGE_CLOSE && s->handles > 0)
@@ -304,6 +304,8 @@ void call_answered(struct session *s, struct call *c, const struct reply *r)
 {
 	if (c->state != CALL_HELD && !c->claim.was_queued)
 		link_timed(s, c->sent_ns);
+	if (call_is_about_claim(c) && claim_call_stamped(s, c, r))
+		return;
 	switch (r->error) {
 	case ERROR_NOT_MASTER:
 		link_failed(s);

@@ -16,6 +16,10 @@ void claim_call_begin(struct session *s, struct call *c, const struct session_re
 	struct wire_claim *claim = &c->request.claim;
 
 	c->claim.id_is_private = r->claim_id_is_private;
+	c->claim.is_one_step = r->claim_is_one_step;
+	c->claim.may_hold = c->claim.was_queued = r->claim_is_one_step && claim->wait_ns > 0;
+	if (c->request.kind != MESSAGE_CLAIM)
+		return;
 	if (__builtin_add_overflow(s->now_ns, claim->wait_ns, &c->wait_until_ns))
 		c->wait_until_ns = TIME_NEVER;
 	if (claim->host.size == 0) {
@@ -28,9 +32,14 @@ void claim_call_begin(struct session *s, struct call *c, const struct session_re
 
 void claim_call_place(struct session *s, struct call *c)
 {
-	const int64_t left_ns = c->wait_until_ns - s->now_ns;
-	const bool is_held = c->claim.may_hold && left_ns > 0;
+	/* Even a very short hold tells the master that the wait ends with this attempt. */
+	const int64_t left_ns = time_later(c->wait_until_ns - s->now_ns, NS_PER_MS);
+	const bool is_held = c->claim.may_hold;
 
+	if (s->claim_stamp.epoch.n < s->epoch.n)
+		s->claim_stamp = (struct wire_stamp){.epoch = s->epoch};
+	c->request.claim.stamp = s->claim_stamp;
+	c->request.claim.stamp.present = true;
 	c->claim.may_hold = c->claim.answer_is_stale = false;
 	c->claim.was_repeated = c->claim.was_sent;
 	c->claim.was_sent = true;
@@ -50,7 +59,7 @@ void claim_call_overdue(struct session *s, struct call *c)
 	call_deadline_set(s, c, c->deadline_ns);
 }
 
-/* ---- releasing a claim whose id nobody else knows ------------------------------------------- */
+/* ---- giving up ------------------------------------------------------------------------------ */
 
 static struct bytes text_move(uint8_t **at, struct bytes text)
 {
@@ -62,20 +71,40 @@ static struct bytes text_move(uint8_t **at, struct bytes text)
 	return moved;
 }
 
-/* Turns a Claim without a caller into its Unclaim, which owns copies of the caller's texts. */
-static void become_unclaim(struct session *s, struct call *c)
+/* Lets a call continue without its caller, who owned the texts. */
+static void detach(struct session *s, struct call *c)
 {
-	const struct wire_claim lent = c->request.claim;
-	uint8_t *at = mem_alloc(lent.path.size + lent.id.size + lent.realm.size);
+	struct wire_claim *claim = &c->request.claim;
+	uint8_t *at = mem_alloc(claim->path.size + claim->id.size + claim->realm.size);
 
 	c->copy = at;
-	c->request.kind = MESSAGE_UNCLAIM;
-	c->request.claim = (struct wire_claim){0};
-	c->request.claim.path = text_move(&at, lent.path);
-	c->request.claim.id = text_move(&at, lent.id);
-	c->request.claim.realm = text_move(&at, lent.realm);
-	c->claim.may_hold = false;
+	claim->path = text_move(&at, claim->path);
+	claim->id = text_move(&at, claim->id);
+	claim->realm = text_move(&at, claim->realm);
 	call_deadline_set(s, c, s->now_ns + s->config.grace_ns);
+}
+
+/* Returns the request that ends the wait of a Claim. A claim whose id others may know is not
+ * released, but the master learns that this caller will not collect a grant. */
+static struct request leave_of(const struct call *c)
+{
+	const struct wire_claim *claim = &c->request.claim;
+	struct request r = {.kind = MESSAGE_UNCLAIM,
+			    .claim = {.path = claim->path, .id = claim->id, .realm = claim->realm}};
+
+	if (c->claim.id_is_private)
+		return r;
+	r.kind = MESSAGE_EXTEND;
+	r.claim.life_ns = WIRE_CLAIM_LIFE_MIN_NS;
+	r.claim.fencing_token = WIRE_CLAIM_LEAVE_TOKEN;
+	return r;
+}
+
+static void wait_leave(struct session *s, const struct call *c)
+{
+	const struct request r = leave_of(c);
+
+	detach(s, call_new(s, &r, 0));
 }
 
 void claim_call_abandon(struct session *s, struct call *c, enum error e, const char *text)
@@ -83,6 +112,8 @@ void claim_call_abandon(struct session *s, struct call *c, enum error e, const c
 	const struct reply r = {.kind = MESSAGE_CLAIM, .error = e, .message = bytes_of_text(text)};
 
 	if (!c->claim.id_is_private || !c->claim.was_sent) {
+		if (c->claim.was_sent && !c->request.claim.try_only && !c->claim.is_one_step)
+			wait_leave(s, c);
 		call_complete(s, c, &r);
 		return;
 	}
@@ -90,10 +121,26 @@ void claim_call_abandon(struct session *s, struct call *c, enum error e, const c
 	/* One Unclaim ends the wait at once. It can overtake a Claim that is waiting for caches, so
 	 * a second one follows the answer to the Claim. */
 	if (c->state == CALL_SENT || c->state == CALL_HELD) {
-		become_unclaim(s, call_new(s, &c->request, 0));
+		wait_leave(s, c);
 		c->claim.answer_is_stale = true;
 	}
-	become_unclaim(s, c);
+	c->request = leave_of(c);
+	c->claim.may_hold = false;
+	detach(s, c);
+}
+
+void claim_calls_flush(struct session *s)
+{
+	for (const struct call *c = s->calls; c != NULL; c = c->hh.next) {
+		struct request r = c->request;
+
+		if (r.kind != MESSAGE_UNCLAIM || !c->claim.was_sent || s->link_state != LINK_LIVE)
+			continue;
+		if (c->caller_waits && !c->claim.id_is_private)
+			continue;
+		r.claim.stamp = (struct wire_stamp){0};
+		link_send(s, ++s->last_id, &r);
+	}
 }
 
 /* ---- answers -------------------------------------------------------------------------------- */
@@ -113,24 +160,50 @@ static struct reply result_of(const struct session *s, const struct call *c, con
 
 static void queued(struct session *s, struct call *c, const struct reply *result)
 {
+	const int64_t asked_ns = c->request.claim.wait_ns;
+	const bool was_last = asked_ns > 0 && asked_ns < WIRE_CLAIM_WAIT_MAX_NS;
+
 	c->claim.was_queued = true;
 	c->sent_count = 1;
-	if (s->now_ns < c->wait_until_ns) {
+	if (result->claim.place != 0)
+		c->request.claim.place = result->claim.place;
+	if (c->claim.is_one_step) {
+		call_complete(s, c, result);
+		return;
+	}
+	if (s->now_ns < c->wait_until_ns || result->claim.is_next) {
 		c->claim.may_hold = true;
 		call_queue(s, c, s->now_ns);
 		return;
 	}
-	if (c->claim.id_is_private)
-		become_unclaim(s, call_new(s, &c->request, 0));
+	if (c->claim.id_is_private || !was_last)
+		wait_leave(s, c);
 	call_complete(s, c, result);
+}
+
+bool claim_call_stamped(struct session *s, struct call *c, const struct reply *r)
+{
+	if (r->stamp.present)
+		s->claim_stamp = r->stamp;
+	if (!r->stamp.present || r->error == ERROR_OK)
+		return false;
+	/* The attempt had no effect, so it does not count. */
+	c->claim.may_hold = c->request.claim.wait_ns > 0;
+	c->claim.was_sent = c->claim.was_repeated;
+	c->sent_count -= c->sent_count > 0;
+	call_queue(s, c, s->now_ns);
+	return true;
 }
 
 void claim_call_answered(struct session *s, struct call *c, const struct reply *r)
 {
 	const enum message_kind kind = c->request.kind;
+	const bool lost_place = kind == MESSAGE_CLAIM && !c->claim.is_one_step &&
+				(r->error == ERROR_HANDLE_STALE || r->error == ERROR_LOCK_LOST);
 
-	/* Like chubby_lock(), a Claim creates the node again if it was deleted during the wait. */
-	if (c->claim.answer_is_stale || (kind == MESSAGE_CLAIM && r->error == ERROR_HANDLE_STALE)) {
+	/* A Claim joins the queue again if its place has expired, or its node was deleted. */
+	if (c->claim.answer_is_stale || lost_place) {
+		c->request.claim.place = 0;
 		call_queue(s, c, s->now_ns);
 	} else if (r->error == ERROR_OK && r->kind != kind) {
 		call_fail(s, c, ERROR_MALFORMED, "the reply belongs to another method");

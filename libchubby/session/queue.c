@@ -37,7 +37,8 @@ void numbers_forget(struct session *s)
 /* An Extend with an impossible token only ends a wait, and an HTTP gateway may send thousands. */
 static bool extends_claim(const struct call *c)
 {
-	return c->request.kind == MESSAGE_EXTEND && c->request.claim.fencing_token != INT64_MAX;
+	return c->request.kind == MESSAGE_EXTEND &&
+	       c->request.claim.fencing_token != WIRE_CLAIM_LEAVE_TOKEN;
 }
 
 static struct call_list *list_of(struct session *s, const struct call *c)

@@ -2,6 +2,7 @@
  * Moves a session through its states, by its lease and its link to the master.
  */
 #include "session/calls.h"
+#include "session/claim.h"
 #include "session/search.h"
 
 #include <stdio.h>
@@ -214,6 +215,7 @@ static bool close_begin(struct session *s, int64_t now_ns)
 	session_tick(s, now_ns);
 	if (s->state == SESSION_CLOSED)
 		return false;
+	claim_calls_flush(s);
 	calls_fail_all(s, true);
 	return true;
 }

@@ -192,8 +192,12 @@ struct session_request {
 	int64_t wait_until_ns;
 	/* A CLOSE that releases a lock. It succeeds only if the cell answers within the session. */
 	bool unlocks;
-	/* Only the caller knows the id of this CLAIM, so giving up the call releases the claim. */
+	/* Only the caller knows the id of this CLAIM, so giving up the call releases the claim. For
+	 * an UNCLAIM, it means that nobody awaits the result. */
 	bool claim_id_is_private;
+	/* This CLAIM is one step of a wait that the caller conducts, and ends with the first
+	 * answer. */
+	bool claim_is_one_step;
 };
 
 /* Takes a call. An ACQUIRE is done when the lock is granted or refused: the wait in the queue is

@@ -48,6 +48,7 @@ enum call_state {
 struct claim_progress {
 	int64_t sent_ns; /* of the latest attempt */
 	bool was_sent, was_repeated, was_queued;
+	bool is_one_step;     /* see struct session_request */
 	bool may_hold;        /* the last attempt was answered with a place in the queue */
 	bool id_is_private;   /* see struct session_request */
 	bool answer_is_stale; /* the call became an Unclaim after its latest attempt was sent */
@@ -194,6 +195,7 @@ struct session {
 	struct session_id id;
 	struct epoch epoch;
 	/* The latest state that an answer has shown. The next master checks that it has it. */
+	struct wire_stamp claim_stamp; /* the latest that a master has given */
 	struct wire_bookmark bookmark;
 	int64_t now_ns; /* of the last input */
 	int64_t lease_end_ns;
