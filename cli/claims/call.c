@@ -43,6 +43,7 @@ int claim_call_run(struct claim_call *call, const char *id, int64_t life_ms,
 	call->request.claim.path = bytes_of_text(path);
 	call->request.claim.id = bytes_of_text(id);
 	call->request.claim.life_ns = life_ms * NS_PER_MS;
+	call->request.claim.stamp.present = true;
 	status = operator_connect(call->cli, &call->master);
 	if (status != 0)
 		return status;
@@ -60,11 +61,11 @@ int64_t claim_call_deadline(const struct claim_call *call)
 
 static bool is_temporary(const struct claim_call *call, enum error e)
 {
-	/* A limit may refuse a new claim, but it must not end a wait or fail a release. */
+	/* A limit may refuse a new claim, but it must not hide an earlier attempt or fail a
+	 * release. */
 	if (e == ERROR_RESOURCE_EXHAUSTED)
 		return call->was_repeated || call->request.kind != MESSAGE_CLAIM;
-	/* Like `chubby lock`, a claim creates the node again if it was deleted during the wait. */
-	return e == ERROR_UNAVAILABLE || e == ERROR_EPOCH_CHANGED || e == ERROR_HANDLE_STALE;
+	return e == ERROR_UNAVAILABLE || e == ERROR_EPOCH_CHANGED;
 }
 
 enum error claim_call_send(struct claim_call *call, int64_t deadline_ns)
@@ -74,15 +75,25 @@ enum error claim_call_send(struct claim_call *call, int64_t deadline_ns)
 
 		arena_release(&call->arena);
 		arena_init(&call->arena, REPLY_ARENA_BYTES);
+		call->reply = (struct reply){0};
 		/* Even a process that was suspended beyond its deadline makes one attempt. */
 		e = operator_call(call->master, &call->request, false,
 				  time_later(deadline_ns - clock_now_ns(), RETRY_PAUSE_NS),
 				  &call->arena, &call->reply, &call->error);
 		call->was_repeated = call->was_sent || operator_call_was_repeated(call->master);
+		if (e != ERROR_OK && call->reply.stamp.present) {
+			const bool is_first = call->request.claim.stamp.epoch.n == 0;
+
+			/* The master wants proof that the request is not late, so it had no
+			 * effect. */
+			call->request.claim.stamp = call->reply.stamp;
+			call->was_sent = call->was_repeated;
+			if (is_first || clock_now_ns() < deadline_ns)
+				continue;
+		}
 		call->was_sent = true;
 		if (!is_temporary(call, e) || clock_now_ns() >= deadline_ns)
 			return e;
-		call->request.claim.wait_ns = 0;
 		nanosleep(&(struct timespec){.tv_nsec = RETRY_PAUSE_NS}, NULL);
 	}
 }
@@ -111,24 +122,27 @@ int claim_call_failure(const struct claim_call *call)
 	return failure_at(&e, path, CHUBBY_CREATE);
 }
 
-int claim_call_print(struct claim_call *call)
+enum chubby_code claim_call_grant(struct claim_call *call, struct chubby_claim **ret_claim)
 {
-	const struct reply *r = &call->reply;
+	struct reply *r = &call->reply;
 	const int64_t until_ns = lease_end(operator_call_sent_ns(call->master),
 					   r->claim.held_ns + r->claim.left_ns, DRIFT_PPM_DEFAULT);
-	struct chubby_claim *claim;
-	json_t *j;
 
-	if (claim_of_reply(&call->request.claim, r, until_ns, &claim, &call->error) != CHUBBY_OK)
-		return claim_call_failure(call);
-	j = json_pack("{s:o, s:I, s:o, s:o, s:I}", "path", json_of_bytes(call->request.claim.path),
-		      "token", (json_int_t)chubby_claim_token(claim), "sequencer",
-		      json_of_bytes(r->claim.grant.sequencer), "fence_name",
-		      json_of_bytes(bytes_of_text(chubby_claim_fence_name(claim))), "left_ms",
-		      (json_int_t)chubby_claim_left_ms(claim));
+	r->claim.already_held = r->claim.already_held && !call->was_repeated;
+	return claim_of_reply(&call->request.claim, r, until_ns, ret_claim, &call->error);
+}
+
+int claim_call_print(const struct claim_call *call, const struct chubby_claim *claim)
+{
+	json_t *j = json_pack("{s:o, s:I, s:o, s:o, s:I}", "path",
+			      json_of_bytes(call->request.claim.path), "token",
+			      (json_int_t)chubby_claim_token(claim), "sequencer",
+			      json_of_bytes(bytes_of_text(chubby_claim_sequencer(claim))),
+			      "fence_name",
+			      json_of_bytes(bytes_of_text(chubby_claim_fence_name(claim))),
+			      "left_ms", (json_int_t)chubby_claim_left_ms(claim));
+
 	if (call->request.kind == MESSAGE_CLAIM)
-		json_object_set_new(j, "already_held",
-				    json_boolean(r->claim.already_held && !call->was_repeated));
-	chubby_claim_free(claim);
+		json_object_set_new(j, "already_held", json_boolean(chubby_claim_was_held(claim)));
 	return print_json(j);
 }

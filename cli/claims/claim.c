@@ -2,7 +2,8 @@
  * chubby claim: acquires a lock for a stated time, and prints its fencing token.
  *
  * After a timeout or a signal the command does not release the claim, because another run with the
- * same id may have acquired the lock. The place in the queue expires by itself.
+ * same id may have acquired the lock. The lock passes over its place in the queue, which then
+ * expires.
  */
 #include "claims.h"
 
@@ -11,12 +12,10 @@
 
 #include "api/owner.h"
 #include "base/clock.h"
-#include "support/error_report.h"
 
+#define COMMAND "chubby claim" /* for listings, which must not show the id */
 /* However short the wait for the lock is, the master gets this time to grant a free lock. */
 #define ANSWER_NS (3 * NS_PER_S)
-/* A queued claim without a timeout tolerates an outage as long as a session's grace period. */
-#define OUTAGE_NS (45 * NS_PER_S)
 
 static struct {
 	const char *id, *owner;
@@ -38,10 +37,15 @@ static const struct option_row option_rows[] = {
 	{0},
 };
 
-/* Acquires the lock or joins its queue. */
-static enum error join(struct claim_call *call)
+static bool may_wait(const struct cli *c)
 {
-	const bool is_hurried = call->request.claim.try_only && call->cli->settings.timeout_ms <= 0;
+	return !options.try_only && c->settings.timeout_ms != 0;
+}
+
+/* Acquires the lock if it is free, which needs no session. */
+static enum error try_first(struct claim_call *call)
+{
+	const bool is_hurried = !may_wait(call->cli) && call->cli->settings.timeout_ms <= 0;
 	const int64_t soon_ns = clock_now_ns() + ANSWER_NS;
 	const int64_t deadline_ns = is_hurried ? soon_ns
 					       : time_later(claim_call_deadline(call), soon_ns);
@@ -49,43 +53,67 @@ static enum error join(struct claim_call *call)
 	return claim_call_send_first(call, deadline_ns);
 }
 
-/* Repeats the request, which keeps the claim's place, until the lock is granted. */
-static enum error grant_await(struct claim_call *call, int64_t until_ns)
+/* Prints and frees the grant. */
+static int report(const struct claim_call *call, struct chubby_claim *claim)
 {
-	enum error e = ERROR_OK;
+	int status = 0;
 
-	while (e == ERROR_OK && !call->reply.claim.grant.present) {
-		const int64_t now_ns = clock_now_ns();
+	if (chubby_claim_was_held(claim))
+		say("warning: %s was already held under this id; unless this is a retry, two jobs "
+		    "share an id and do not exclude each other",
+		    call->cli->arguments[0]);
+	if (call->cli->json)
+		status = claim_call_print(call, claim);
+	else
+		printf("%" PRIu64 "\n", chubby_claim_token(claim));
+	chubby_claim_free(claim);
+	return status;
+}
 
-		if (now_ns >= until_ns) {
-			error_report(&call->error, CHUBBY_DEADLINE_EXCEEDED,
-				     "the lock was not granted in time");
-			return ERROR_DEADLINE_EXCEEDED;
-		}
-		call->request.claim.wait_ns = time_earlier(until_ns - now_ns,
-							   WIRE_CLAIM_WAIT_MAX_NS);
-		e = claim_call_send(call, until_ns != TIME_NEVER
-						  ? until_ns + ANSWER_NS
-						  : now_ns + WIRE_CLAIM_WAIT_MAX_NS + OUTAGE_NS);
-	}
-	return e;
+/* Lets the library wait in the lock's queue. */
+static int wait_in_queue(struct claim_call *call, int64_t until_ns)
+{
+	struct chubby_options connection = cell_options(call->cli);
+	struct chubby_acquire_options wait = chubby_acquire_options_default();
+	struct chubby_claim *claim = NULL;
+	struct chubby *cell = NULL;
+	enum chubby_code code;
+	int status;
+
+	connection.command = COMMAND;
+	connection.connect_ms = time_later(connection.connect_ms, ANSWER_NS / NS_PER_MS);
+	connection.call_ms = ANSWER_NS / NS_PER_MS;
+	status = cell_connect_with(&connection, &cell);
+	if (status != 0)
+		return status;
+	wait.mode = options.shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE;
+	if (until_ns != TIME_NEVER)
+		wait.wait_ms = time_later((until_ns - clock_now_ns()) / NS_PER_MS, 1);
+	code = chubby_claim(cell, call->cli->arguments[0], options.id, options.life_ms,
+			    options.owner, options.ephemeral ? CHUBBY_EPHEMERAL : 0, &wait, &claim,
+			    &call->error);
+	/* The command is idempotent, so an unknown outcome is an ordinary outage. */
+	if (code == CHUBBY_OUTCOME_UNKNOWN)
+		call->error.code = CHUBBY_UNAVAILABLE;
+	status = code == CHUBBY_OK
+			 ? report(call, claim)
+			 : failure_at(&call->error, call->cli->arguments[0], CHUBBY_CREATE);
+	chubby_disconnect(cell);
+	return status;
 }
 
 static int claim_run(struct claim_call *call)
 {
 	const int64_t wait_ms = call->cli->settings.timeout_ms;
 	const int64_t until_ns = wait_ms > 0 ? clock_now_ns() + wait_ms * NS_PER_MS : TIME_NEVER;
+	const enum error e = try_first(call);
+	struct chubby_claim *claim;
 
-	if (join(call) != ERROR_OK || grant_await(call, until_ns) != ERROR_OK)
+	if (e == ERROR_BUSY && may_wait(call->cli))
+		return wait_in_queue(call, until_ns);
+	if (e != ERROR_OK || claim_call_grant(call, &claim) != CHUBBY_OK)
 		return claim_call_failure(call);
-	if (call->reply.claim.already_held && !call->was_repeated)
-		say("warning: %s was already held under this id; unless this is a retry, two jobs "
-		    "share an id and do not exclude each other",
-		    call->cli->arguments[0]);
-	if (call->cli->json)
-		return claim_call_print(call);
-	printf("%" PRIu64 "\n", call->reply.claim.grant.fencing_token);
-	return 0;
+	return report(call, claim);
 }
 
 static int claim_main(const struct cli *c)
@@ -101,12 +129,12 @@ static int claim_main(const struct cli *c)
 		host[0] = '\0';
 	call.request.claim = (struct wire_claim){
 		.mode = options.shared ? WIRE_LOCK_SHARED : WIRE_LOCK_EXCLUSIVE,
-		.try_only = options.try_only || c->settings.timeout_ms == 0,
+		.try_only = true,
 		.ephemeral = options.ephemeral,
 		.owner = bytes_of_text(options.owner),
 		.host = bytes_of_text(host),
 		.pid = (uint32_t)getpid(),
-		.command = bytes_of_text("chubby claim"),
+		.command = bytes_of_text(COMMAND),
 	};
 	return claim_call_run(&call, options.id, options.life_ms, claim_run);
 }

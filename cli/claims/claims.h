@@ -1,6 +1,7 @@
 /*
- * The commands for claims: locks with a time to live (docs/claims.md). They open no session, so an
- * uncontended claim, an extension and a release each cost the cell one log entry.
+ * The commands for claims: locks with a time to live (docs/claims.md). Only a command that has to
+ * wait opens a session, so an uncontended claim, an extension and a release each cost the cell one
+ * log entry.
  */
 #ifndef CHUBBY_CLI_CLAIMS_H
 #define CHUBBY_CLI_CLAIMS_H
@@ -39,7 +40,10 @@ MUST_USE enum error claim_call_send_first(struct claim_call *call, int64_t deadl
 int64_t claim_call_deadline(const struct claim_call *call);
 /* Prints `error`, and returns its exit code. */
 int claim_call_failure(const struct claim_call *call);
-/* Prints the grant in the reply as JSON, and returns the exit code. */
-int claim_call_print(struct claim_call *call);
+/* Describes the grant in the reply. The caller frees the result. */
+MUST_USE enum chubby_code claim_call_grant(struct claim_call *call,
+					   struct chubby_claim **ret_claim);
+/* Prints the grant as JSON, and returns the exit code. */
+int claim_call_print(const struct claim_call *call, const struct chubby_claim *claim);
 
 #endif

@@ -18,9 +18,15 @@ static const struct option_row option_rows[] = {
 
 static int extend_run(struct claim_call *call)
 {
-	if (claim_call_send(call, claim_call_deadline(call)) != ERROR_OK)
+	struct chubby_claim *claim;
+	int status;
+
+	if (claim_call_send(call, claim_call_deadline(call)) != ERROR_OK ||
+	    claim_call_grant(call, &claim) != CHUBBY_OK)
 		return claim_call_failure(call);
-	return call->cli->json ? claim_call_print(call) : 0;
+	status = call->cli->json ? claim_call_print(call, claim) : 0;
+	chubby_claim_free(claim);
+	return status;
 }
 
 static int extend_main(const struct cli *c)

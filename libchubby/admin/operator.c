@@ -312,18 +312,8 @@ static enum attempt attempt(struct chubby_operator *o, uint32_t i, const struct 
 			    struct reply *ret_reply, uint32_t *ret_next)
 {
 	int64_t left_ns = until_ns - clock_now_ns();
-	struct request unheld;
 	enum error e;
 
-	/* Only the first attempt of a Claim is held. If each silent server took that long, the
-	 * claim would lose its place in the queue. */
-	if (r->kind == MESSAGE_CLAIM && o->attempts == 1) {
-		try_ns += r->claim.wait_ns;
-	} else if (r->kind == MESSAGE_CLAIM) {
-		unheld = *r;
-		unheld.claim.wait_ns = 0;
-		r = &unheld;
-	}
 	if (leads_elsewhere(o, i, r)) {
 		*ret_reply = (struct reply){
 			.error = ERROR_UNAVAILABLE,
@@ -425,6 +415,7 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 			o->master = at;
 			if (reply.error == ERROR_OK)
 				*ret_reply = reply;
+			ret_reply->stamp = reply.stamp;
 			return refusal(&reply, ret_error);
 		case ATTEMPT_ELSEWHERE:
 			search_note(&search, o, at, &reply, true);

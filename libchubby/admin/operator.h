@@ -22,7 +22,8 @@ void operator_close(struct chubby_operator *o);
 
 /* Sends `r` to the master (or, with `any_replica`, to whichever answers first), following
  * NOT_MASTER answers until the deadline; UNAVAILABLE says which servers did not answer. The request
- * is sent again if an answer is late, so a second copy of it must do no harm. */
+ * is sent again if an answer is late, so a second copy of it must do no harm. A refusal sets only
+ * the stamp in the reply. */
 MUST_USE enum error operator_call(struct chubby_operator *o, const struct request *r,
 				  bool any_replica, int64_t timeout_ns, struct arena *arena,
 				  struct reply *ret_reply, struct chubby_error *ret_error);
