@@ -116,6 +116,9 @@ func (s *session) call(ctx context.Context, how manner,
 		}
 		err = refusal(reply.Error)
 		switch code := reply.Error.Code; {
+		case reply.Error.Stamp != nil: // See callAboutClaim.
+			a.ServerEnvelope = reply
+			return a, err
 		case code == pb.Code_SESSION_EXPIRED:
 			s.end(err)
 			return a, err

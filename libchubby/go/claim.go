@@ -1,6 +1,7 @@
 package chubby
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"database/sql"
@@ -131,15 +132,21 @@ func (c *Client) Extend(ctx context.Context, path, id string, ttl time.Duration,
 		return nil, about("extend", path, fail(ErrInvalid, "a fencing token cannot be negative"))
 	}
 	claim, err := perform(ctx, c, path, true, func(s *session) (*Claim, error) {
-		var sent time.Duration
-		a, err := s.call(ctx, look, func(h *pb.Header) *pb.ClientEnvelope {
-			sent = clock.Now()
-			return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Extend{Extend: &pb.ExtendRequest{
-				Header: h, Path: path, Id: id, LifeMs: ceilMs(ttl), FencingToken: uint64(token)}}}
-		})
-		return newClaim(path, id, sent, a.GetExtend()), explainOldCell(err)
+		return s.extend(ctx, path, id, ttl, token)
 	}, nil)
 	return claim, about("extend", path, unanswered(err))
+}
+
+func (s *session) extend(ctx context.Context, path, id string, ttl time.Duration,
+	token int64) (*Claim, error) {
+	var sent time.Duration
+	a, _, err := s.callAboutClaim(ctx, look, func(h *pb.Header, stamp *pb.Stamp) *pb.ClientEnvelope {
+		sent = clock.Now()
+		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Extend{Extend: &pb.ExtendRequest{
+			Header: h, Stamp: stamp, Path: path, Id: id, LifeMs: ceilMs(ttl),
+			FencingToken: uint64(token)}}}
+	})
+	return newClaim(path, id, sent, a.GetExtend()), explainOldCell(err)
 }
 
 // Release ends a claim's hold or wait. It succeeds even if there is no such claim. The result tells
@@ -154,11 +161,35 @@ func (c *Client) Release(ctx context.Context, path, id string) (bool, error) {
 }
 
 func (s *session) unclaim(ctx context.Context, path, id string) (bool, error) {
-	a, err := s.call(ctx, insistent, func(h *pb.Header) *pb.ClientEnvelope {
-		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Unclaim{
-			Unclaim: &pb.UnclaimRequest{Header: h, Path: path, Id: id}}}
-	})
+	a, _, err := s.callAboutClaim(ctx, insistent,
+		func(h *pb.Header, stamp *pb.Stamp) *pb.ClientEnvelope {
+			return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Unclaim{
+				Unclaim: &pb.UnclaimRequest{Header: h, Stamp: stamp, Path: path, Id: id}}}
+		})
 	return a.GetUnclaim().GetReleased(), explainOldCell(err)
+}
+
+// callAboutClaim is call with a stamp, by which the master refuses copies that arrive late. It also
+// returns the number of attempts that may have taken effect.
+func (s *session) callAboutClaim(ctx context.Context, how manner,
+	build func(*pb.Header, *pb.Stamp) *pb.ClientEnvelope) (a answer, sendings int, err error) {
+	for {
+		a, err = s.call(ctx, how, func(h *pb.Header) *pb.ClientEnvelope {
+			sendings++
+			if stamp := s.stamp.Load(); stamp != nil && stamp.Epoch >= h.Epoch {
+				return build(h, stamp)
+			}
+			return build(h, &pb.Stamp{Epoch: h.Epoch})
+		})
+		if stamp := cmp.Or(a.GetError().GetStamp(), a.GetClaim().GetStamp(),
+			a.GetExtend().GetStamp(), a.GetUnclaim().GetStamp()); stamp != nil {
+			s.stamp.Store(stamp)
+		}
+		if a.GetError().GetStamp() == nil {
+			return a, sendings, err
+		}
+		sendings--
+	}
 }
 
 func checkClaimID(id string) error {

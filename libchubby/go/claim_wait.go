@@ -1,8 +1,10 @@
 package chubby
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"strings"
 	"time"
 
@@ -13,6 +15,9 @@ import (
 // The master holds a Claim request for at most this long. Repeating it keeps the queue position.
 // The master answers early when the claim gets the lock, and the next request collects the grant.
 const maxClaimWait = 5 * time.Second
+
+// A request that collects a grant gets this long for its answer after the caller's context has ended.
+const collectTimeout = time.Second
 
 // A claimWait is one call of Client.Claim. A session only carries its requests, so the wait
 // continues with the same ID in the next session.
@@ -25,10 +30,14 @@ type claimWait struct {
 	sendings  int
 	sent      time.Duration // when the last request was sent, by clock.Now
 	wasQueued bool
+	place     uint64 // marks a request as continuing the wait, so that it cannot undo a release
+	isNext    bool   // the next request collects the grant
+	isOver    bool   // the master knows that the wait has ended
 }
 
 // run releases a random ID after a failure, because nobody else could. An ID that the application
-// has chosen is left alone: another process may have repeated the request and got the lock.
+// has chosen is not released: another process may have repeated the request and got the lock. The
+// master then only learns that this caller has stopped waiting.
 func (w *claimWait) run(ctx context.Context, s *session) (*Claim, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -37,6 +46,9 @@ func (w *claimWait) run(ctx context.Context, s *session) (*Claim, error) {
 	claim, err := w.await(ctx, s)
 	wasRefused := w.sendings == 1 && toldIn(err) != nil
 	if err == nil || w.claimID != nil || w.sendings == 0 || wasRefused || s.ctx.Err() != nil {
+		if err != nil && w.sendings > 0 && !w.try && !w.isOver && toldIn(err) == nil {
+			s.client.spawn(func() { _, _ = s.extend(s.ctx, w.path, w.id, w.ttl, math.MaxInt64) })
+		}
 		s.countClaiming(-1)
 		return claim, explainOldCell(err)
 	}
@@ -62,7 +74,8 @@ func (w *claimWait) await(ctx context.Context, s *session) (*Claim, error) {
 	for s.client.ctx.Err() == nil {
 		reply, err := w.ask(ctx, s)
 		switch {
-		case errors.Is(err, errStale): // The node was deleted, and the next request creates it.
+		case errors.Is(err, errStale) || toldIn(err).GetCode() == pb.Code_LOCK_LOST:
+			w.place = 0 // The node was deleted or the place has expired, so the claim joins again.
 		case errors.Is(err, ErrNotFound) && strings.Count(w.path, "/") > 3:
 			if err := s.makeParents(ctx, w.path); err != nil {
 				return nil, err
@@ -73,10 +86,10 @@ func (w *claimWait) await(ctx context.Context, s *session) (*Claim, error) {
 			claim := newClaim(w.path, w.id, w.sent, reply)
 			claim.alreadyHeld = reply.AlreadyHeld && w.sendings == 1
 			return claim, nil
-		case w.try || !w.end.IsZero() && !time.Now().Before(w.end):
+		case w.try || !w.isNext && !w.end.IsZero() && !time.Now().Before(w.end):
 			return nil, ErrBusy
 		default:
-			w.wasQueued = true
+			w.wasQueued, w.place = true, cmp.Or(reply.GetPlace(), w.place)
 		}
 	}
 	return nil, ErrClosed
@@ -89,14 +102,35 @@ func (w *claimWait) ask(ctx context.Context, s *session) (*pb.ClaimReply, error)
 	if w.wasQueued {
 		how = held
 	}
-	a, err := s.call(ctx, how, func(h *pb.Header) *pb.ClientEnvelope {
-		w.sendings, w.sent = w.sendings+1, clock.Now()
-		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Claim{Claim: &pb.ClaimRequest{
-			Header: h, Path: w.path, Id: w.id, LifeMs: ceilMs(w.ttl), Mode: w.mode(),
-			TryOnly: w.try, WaitMs: w.waitMs(), Owner: w.owner, Ephemeral: w.ephemeral,
-			Host: s.process.host, Pid: s.process.pid, Command: s.process.command}}}
-	})
+	// If the caller gave up now, its ID would hold the lock for the whole time to live.
+	if w.isNext && w.claimID != nil && ctx.Err() == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = outlasting(ctx, collectTimeout)
+		defer cancel()
+	}
+	var waitMs uint32
+	a, sendings, err := s.callAboutClaim(ctx, how,
+		func(h *pb.Header, stamp *pb.Stamp) *pb.ClientEnvelope {
+			waitMs, w.sent = w.waitMs(), clock.Now()
+			return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Claim{Claim: &pb.ClaimRequest{
+				Header: h, Stamp: stamp, Path: w.path, Id: w.id, Place: w.place,
+				LifeMs: ceilMs(w.ttl), Mode: w.mode(), TryOnly: w.try, WaitMs: waitMs,
+				Owner: w.owner, Ephemeral: w.ephemeral,
+				Host: s.process.host, Pid: s.process.pid, Command: s.process.command}}}
+		})
+	w.sendings += sendings
+	w.isNext = a.GetClaim().GetIsNext()
+	w.isOver = err == nil && !w.isNext && waitMs > 0 && millis(waitMs) < maxClaimWait
 	return a.GetClaim(), err
+}
+
+// outlasting returns a context that ends the given time after its parent, with the same cause.
+func outlasting(parent context.Context, by time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(parent))
+	stop := context.AfterFunc(parent, func() {
+		time.AfterFunc(by, func() { cancel(ended(parent)) })
+	})
+	return ctx, func() { stop(); cancel(nil) }
 }
 
 func (w *claimWait) waitMs() uint32 {
@@ -107,5 +141,5 @@ func (w *claimWait) waitMs() uint32 {
 	if !w.end.IsZero() {
 		wait = min(wait, time.Until(w.end))
 	}
-	return ceilMs(wait)
+	return max(ceilMs(wait), 1)
 }

@@ -29,13 +29,14 @@ type session struct {
 	process process
 	standby pool // connections to other replicas, in a crowd
 
-	handles  atomic.Uint64 // the last number of a handle
-	urgent   atomic.Int64  // calls for whose answer somebody waits
-	watches  atomic.Int64  // calls that wait for a change
-	silent   atomic.Bool   // the master has missed a probe, and the client searches beside the link
-	called   chan struct{} // such a call has begun
-	inFlight chan struct{} // has an item for each call that the master answers at once
-	holding  chan struct{} // a lock is held now
+	handles  atomic.Uint64            // the last number of a handle
+	urgent   atomic.Int64             // calls for whose answer somebody waits
+	stamp    atomic.Pointer[pb.Stamp] // the latest that a master has given about claims
+	watches  atomic.Int64             // calls that wait for a change
+	silent   atomic.Bool              // the master has missed a probe, and the client searches beside the link
+	called   chan struct{}            // such a call has begun
+	inFlight chan struct{}            // has an item for each call that the master answers at once
+	holding  chan struct{}            // a lock is held now
 
 	// Only run and its search use these.
 	given, members []string // the servers as the application and as the cell name them

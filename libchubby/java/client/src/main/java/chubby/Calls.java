@@ -304,8 +304,19 @@ final class Calls {
         }
     }
 
+    private static Wire.Stamp stampOf(ServerEnvelope answer) {
+        return answer.hasError() ? answer.getError().getStamp()
+                : answer.hasClaim() ? answer.getClaim().getStamp()
+                : answer.hasExtend() ? answer.getExtend().getStamp()
+                : answer.getUnclaim().getStamp();
+    }
+
     private void answered(Call call, ServerEnvelope answer) {
         call.sentOn = null;
+        Wire.Stamp stamp = stampOf(answer);
+        if (stamp.getEpoch() != 0) {
+            session.cell.claimStamp = stamp;
+        }
         if (!answer.hasError()) {
             finish(call, answer, null);
             return;
@@ -319,7 +330,12 @@ final class Calls {
             call.limit = ChubbyException.of(error);
             call.patience = Deadline.after(PATIENCE);
         }
-        if (error.getCode() == Wire.Code.NOT_MASTER || error.getCode() == Wire.Code.EPOCH_CHANGED) {
+        if (error.hasStamp()) {
+            call.sendings--;
+            call.request.onStaleStamp().run();
+            send(call);
+        } else if (error.getCode() == Wire.Code.NOT_MASTER
+                || error.getCode() == Wire.Code.EPOCH_CHANGED) {
             session.dropLink(error);
         } else if (code == ErrorCode.SESSION_EXPIRED) {
             call.sendings--;

@@ -18,6 +18,9 @@ final class ClaimCall {
     /** The master holds a request for at most this long. Repeating it keeps the queue position. */
     private static final long WAIT_MAX_MS = 5000;
 
+    /** No lock has this token, so an extension with it only ends a wait. */
+    private static final long LEAVE_TOKEN = Long.MAX_VALUE;
+
     private final Cell cell;
     private final String path;
     private final String id;
@@ -25,6 +28,8 @@ final class ClaimCall {
     private long sentMs;
     private long sentUnixMs;
     private boolean isAbandoned;
+    /** The hold time of the latest request. */
+    private volatile long waitMs;
 
     ClaimCall(Cell cell, String path, String id) {
         this.cell = cell;
@@ -65,13 +70,36 @@ final class ClaimCall {
             return new ClaimCall(cell, path, UUID.randomUUID().toString())
                     .awaitOrAbandon(request, end);
         }
-        // This id is not released after a failure: another process may have got the lock with it.
-        Claim claim = new ClaimCall(cell, path, request.getId()).await(request, end);
+        Claim claim = new ClaimCall(cell, path, request.getId()).awaitOrLeave(request, end);
         if (claim != null && claim.wasAlreadyHeld()) {
             Threads.LOG.log(WARNING, "this claim id already held {0}; unless this is a retry, give "
                     + "each job its own id", path);
         }
         return claim;
+    }
+
+    /**
+     * Does not release the application's id after a failure, because another process may have got
+     * the lock with it. The master only learns that this caller has stopped waiting.
+     */
+    private Claim awaitOrLeave(Wire.ClaimRequest.Builder request, Deadline end)
+            throws InterruptedException {
+        boolean isSettled = false;
+        try {
+            Claim claim = await(request, end);
+            isSettled = claim != null || waitMs > 0 && waitMs < WAIT_MAX_MS;
+            return claim;
+        } finally {
+            if (!isSettled && !request.getTryOnly() && sendings > 0) {
+                cell.run(() -> sendInBackground(extension(request.getLifeMs(), LEAVE_TOKEN)));
+            }
+        }
+    }
+
+    private void sendInBackground(Request request) {
+        if (!cell.isClosed) {
+            cell.session().calls.start(request, (answer, failure) -> { });
+        }
     }
 
     /** Releases a random id after a failure, because nobody else could. */
@@ -100,8 +128,8 @@ final class ClaimCall {
     void abandon() {
         if (cell.pendingClaims.remove(this)) {
             isAbandoned = true;
-            if (sendings > 0 && !cell.isClosed) {
-                cell.session().calls.start(unclaim(), (answer, failure) -> { });
+            if (sendings > 0) {
+                sendInBackground(unclaim());
             }
         }
     }
@@ -119,18 +147,23 @@ final class ClaimCall {
                 if (reply.hasGrant()) {
                     return granted(reply, reply.getAlreadyHeld());
                 }
-                if (end.hasPassed()) {
+                // If the claim has just got the lock, the next request collects the grant.
+                if (end.hasPassed() && !reply.getIsNext()) {
                     return null;
                 }
-                // If the claim has just got the lock, the next request collects the grant.
                 wasQueued = true;
+                if (reply.getPlace() != 0) {
+                    request.setPlace(reply.getPlace());
+                }
             } catch (ChubbyException e) {
                 if (e.code() == ErrorCode.BUSY) {
                     return null;
                 } else if (e.code() == ErrorCode.NOT_FOUND && Names.parentOf(path) != null) {
                     Nodes.makeDirectories(cell::ask, Names.parentOf(path), deadline);
+                } else if (e.code() == ErrorCode.NODE_DELETED || e.code() == ErrorCode.LOCK_LOST) {
+                    request.clearPlace();
                 } else {
-                    e.unless(ErrorCode.NODE_DELETED);
+                    throw e;
                 }
             }
         }
@@ -146,9 +179,10 @@ final class ClaimCall {
                 return;
             }
             noteSending();
-            envelope.setClaim(request.setHeader(header).setId(id)
-                    .setWaitMs(wasQueued ? (int) Math.min(WAIT_MAX_MS, ceilMs(end.leftNs())) : 0));
-        });
+            waitMs = wasQueued ? Math.max(1, Math.min(WAIT_MAX_MS, ceilMs(end.leftNs()))) : 0;
+            envelope.setClaim(request.setHeader(header).setStamp(stamp(header)).setId(id)
+                    .setWaitMs((int) waitMs));
+        }, this::noteRefusal);
     }
 
     Claim extend(Duration ttl, long token) throws InterruptedException {
@@ -156,12 +190,16 @@ final class ClaimCall {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
                     "a fencing token cannot be negative");
         }
-        Wire.ExtendRequest.Builder request = Wire.ExtendRequest.newBuilder().setPath(path).setId(id)
-                .setLifeMs(lifeMs(ttl)).setFencingToken(token);
-        return granted(ask(new Request(Request.Kind.PLAIN, (envelope, header) -> {
+        return granted(ask(extension(lifeMs(ttl), token), cell.callDeadline()).getExtend(), false);
+    }
+
+    private Request extension(int lifeMs, long token) {
+        return new Request(Request.Kind.PLAIN, (envelope, header) -> {
             noteSending();
-            envelope.setExtend(request.setHeader(header));
-        }), cell.callDeadline()).getExtend(), false);
+            envelope.setExtend(Wire.ExtendRequest.newBuilder().setHeader(header)
+                    .setStamp(stamp(header)).setPath(path).setId(id).setLifeMs(lifeMs)
+                    .setFencingToken(token));
+        }, this::noteRefusal);
     }
 
     boolean release() throws InterruptedException {
@@ -171,9 +209,21 @@ final class ClaimCall {
     private Request unclaim() {
         return new Request(Request.Kind.RELEASE, (envelope, header) -> {
             sendings++;
-            envelope.setUnclaim(
-                    Wire.UnclaimRequest.newBuilder().setHeader(header).setPath(path).setId(id));
-        });
+            Wire.UnclaimRequest.Builder request =
+                    Wire.UnclaimRequest.newBuilder().setHeader(header).setPath(path).setId(id);
+            // A closing client could not repeat the request, and an abandoned id is never reused.
+            envelope.setUnclaim(isAbandoned ? request : request.setStamp(stamp(header)));
+        }, this::noteRefusal);
+    }
+
+    /** The stamp lets the master refuse a copy of the request that arrives late. */
+    private Wire.Stamp stamp(Wire.Header.Builder header) {
+        return cell.claimStamp.getEpoch() >= header.getEpoch() ? cell.claimStamp
+                : Wire.Stamp.newBuilder().setEpoch(header.getEpoch()).build();
+    }
+
+    private void noteRefusal() {
+        sendings--;
     }
 
     private void noteSending() {

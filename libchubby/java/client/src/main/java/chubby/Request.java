@@ -13,8 +13,14 @@ import java.util.function.BiConsumer;
  *
  * @param kind decides how the session treats it
  * @param writer puts the request with the given header into an envelope
+ * @param onStaleStamp is told that a sending had no effect, and is repeated with a new stamp
  */
-record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> writer) {
+record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> writer,
+        Runnable onStaleStamp) {
+    Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> writer) {
+        this(kind, writer, () -> { });
+    }
+
     enum Kind {
         /** It changes nothing that a repetition could change again. */
         PLAIN,
