@@ -120,6 +120,8 @@ void sim_app_transport(struct world *w, struct sim_app *a, const struct session_
 		sim_pipe_close(w, a->index, a->life, action->link, false);
 	else
 		send(w, a, action);
+	if (action->kind == SESSION_SEND)
+		sim_claims_sent(w, a, &action->request);
 }
 
 static void standby(struct world *w, struct sim_app *a, const struct session_action *action)

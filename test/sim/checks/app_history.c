@@ -266,7 +266,12 @@ static void effect_known(struct world *w, const struct effect *f, struct lin_op 
 		return;
 	case EFFECT_HOLD_ENDED:
 		t->verb = LIN_RELEASE;
-		t->who = party(k, f->session, f->handle.n)->number;
+		p = party(k, f->session, f->handle.n);
+		t->who = p->number;
+		if (f->ticket.n != 0) {
+			p->queued_ns = w->now_ns;
+			p->queue = t->object;
+		}
 		break;
 	case EFFECT_LOCK_DELAY_BEGAN:
 		if (f->delay_ns >= CELL_LOCK_DELAY_DEFAULT_NS)

@@ -259,6 +259,50 @@ static void hold_ended(struct world *w, struct model_lock *l, const struct grant
 	l->holders[i] = l->holders[--l->held];
 }
 
+uint32_t model_first_present(const struct model_lock *l)
+{
+	uint32_t i = 0;
+
+	while (i < l->waiting && l->waiters[i].is_absent)
+		i++;
+	return i;
+}
+
+static void set_absent(struct model *m, uint64_t claim, bool is_absent)
+{
+	for (struct model_lock *l = m->locks; l < m->locks + SIM_LOCKS; l++) {
+		for (uint32_t i = 0; i < l->waiting; i++) {
+			if (l->waiters[i].session.n == claim)
+				l->waiters[i].is_absent = is_absent;
+		}
+	}
+}
+
+static void absence_note(struct model *m, const struct entry *e, const struct result *r)
+{
+	if (e->kind == ENTRY_CLAIM)
+		set_absent(m, r->session.n, false);
+	if (e->kind != ENTRY_CLAIM_CLOCK || e->claim.absent_count == 0)
+		return;
+	for (uint64_t i = 0; i < r->generation; i++)
+		set_absent(m, e->claim.absent[i], true);
+}
+
+/* Puts a claim whose grant was taken back where its ticket belongs. */
+static void requeued(struct model_lock *l, const struct effect *f)
+{
+	uint32_t i = l->waiting++;
+
+	CHECK(i < MODEL_QUEUE_MAX);
+	for (; i > 0 && l->waiters[i - 1].ticket > f->ticket.n; i--)
+		l->waiters[i] = l->waiters[i - 1];
+	l->waiters[i] = (struct model_party){.session = f->session,
+					     .handle = f->handle,
+					     .ticket = f->ticket.n,
+					     .mode = f->mode,
+					     .is_absent = true};
+}
+
 static void acquired(struct world *w, struct model *m, const struct cell *c, const struct entry *e,
 		     const struct result *r)
 {
@@ -270,14 +314,15 @@ static void acquired(struct world *w, struct model *m, const struct cell *c, con
 	if (l == NULL) {
 		sim_fail(w, "a lock that does not exist is granted or awaited");
 	} else if (r->grant.revision.n != 0) {
-		if (l->waiting > 0)
+		if (model_first_present(l) < l->waiting)
 			sim_fail(w, "lock %llu is granted past those who wait",
 				 (unsigned long long)l->instance);
 		model_granted(w, m, c, l, &r->grant,
 			      &(struct sim_grant){e->session, e->acquire.handle, l->instance,
 						  r->token, e->acquire.mode, 0});
 	} else if (r->ticket.n != 0) {
-		if (l->held == 0 && l->delayed_after == LOCK_FREE && l->waiting == 0)
+		if (l->held == 0 && l->delayed_after == LOCK_FREE &&
+		    model_first_present(l) == l->waiting)
 			sim_fail(w, "lock %llu is free and is not granted",
 				 (unsigned long long)l->instance);
 		if (l->waiting > 0 && l->waiters[l->waiting - 1].ticket >= r->ticket.n)
@@ -300,7 +345,7 @@ static void waiter_left(struct world *w, struct model_lock *l, const struct effe
 		sim_fail(w, "ticket %llu was not waiting", (unsigned long long)f->ticket.n);
 		return;
 	}
-	if (served && i != 0)
+	if (served && i != model_first_present(l))
 		sim_fail(w, "FIFO: ticket %llu is served before %llu",
 			 (unsigned long long)f->ticket.n, (unsigned long long)l->waiters[0].ticket);
 	l->waiting--;
@@ -329,6 +374,8 @@ void model_effect(struct world *w, struct model *m, const struct cell *c, const 
 	switch (f->kind) {
 	case EFFECT_HOLD_ENDED:
 		hold_ended(w, l, &f->grant);
+		if (f->ticket.n != 0)
+			requeued(l, f);
 		break;
 	case EFFECT_GRANTED:
 		waiter_left(w, l, f, true);
@@ -476,6 +523,7 @@ void sim_model_apply(struct world *w, struct model *m, const struct cell *c, con
 		deletion_check(w, m, e, r);
 	if (e->kind == ENTRY_PRUNE)
 		pruned_check(w, m, o);
+	absence_note(m, e, r);
 	for (uint32_t i = 0; i < o->effect_count; i++)
 		model_effect(w, m, c, &o->effects[i]);
 	if (e->kind == ENTRY_NODE_DELETE)

@@ -15,6 +15,7 @@ struct model_party {
 	struct handle_id handle;
 	struct grant grant; /* of a holder */
 	uint64_t ticket;    /* of a waiter */
+	bool is_absent;
 	enum lock_mode mode;
 };
 
@@ -68,6 +69,8 @@ struct model {
 struct model_lock *model_lock_find(struct model *m, uint64_t instance);
 /* Returns whether the modes allow one more holder; waiting requests are not looked at. */
 bool model_lock_admits(const struct model_lock *l, enum lock_mode mode);
+/* Returns the position of the first waiter that is not absent, or the number of waiters. */
+uint32_t model_first_present(const struct model_lock *l);
 bool model_held_by_another(const struct model_lock *l, struct session_id session);
 uint64_t model_counter_generation(const struct model_counter *k);
 /* Check what happened, and note it. */

@@ -109,8 +109,9 @@ static void locks_compare(struct world *w, const struct cell *c, const struct en
 			change_add(w, c, LOCKED, n->instance, n->path)->is_optional =
 				n->lock->holder_count == 0;
 		}
-		if (e->kind == ENTRY_ACQUIRE && e->acquire.instance == n->instance &&
-		    o->result.error == ERROR_BUSY)
+		if (o->result.error == ERROR_BUSY &&
+		    ((e->kind == ENTRY_ACQUIRE && e->acquire.instance == n->instance) ||
+		     (e->kind == ENTRY_CLAIM && o->result.instance == n->instance)))
 			change_add(w, c, CONTENDED, n->instance, n->path)->is_optional = true;
 	}
 }

@@ -1,4 +1,4 @@
-/* Follows each claim through the log, and checks the invariants C1 to C5 of claims.h. */
+/* Follows each claim through the log, and checks the invariants C1 to C7 of claims.h. */
 #include "claims/claims.h"
 
 #include <inttypes.h>
@@ -12,6 +12,8 @@
 #define FAILOVER_LOSS_NS (1200 * NS_PER_MS)
 #define RESTART_NS (500 * NS_PER_MS)
 #define COLLECT_NS (2 * NS_PER_S)
+/* The master expects a caller for two seconds after it has offered the grant. */
+#define PASS_OVER_NS (3 * NS_PER_S)
 #define TICK_INTERVAL_MS 1000
 /* The master holds a call for five seconds, so a waiter with this little time left has none. */
 #define ABANDONED_LEFT_MS 4500
@@ -81,15 +83,61 @@ void claim_waive(struct world *w, const struct claim_job *j)
 		r->promised_ns = 0;
 }
 
+void claim_released(struct world *w, const struct claim_job *j)
+{
+	if (!claim_is_proxied(&j->name))
+		w->claims->released[w->claims->release_count++ % CLAIM_RELEASES] = j->name;
+}
+
+void claim_wanted(struct world *w, const struct claim_job *j)
+{
+	struct claim_record *r = live_find(w, &j->name);
+
+	if (r != NULL)
+		r->has_paused = true;
+	for (uint32_t i = 0; i < CLAIM_RELEASES; i++) {
+		if (names_equal(&w->claims->released[i], &j->name))
+			w->claims->released[i] = (struct claim_name){0};
+	}
+}
+
+/* Returns whether nothing has delayed requests or their answers for a while. */
+static bool is_undisturbed(struct world *w)
+{
+	const int64_t bound_ns = sim_stretched(w, COLLECT_NS);
+
+	return w->gray == NULL && w->limits.pending == 0 && w->limits.held == 0 &&
+	       w->limits.sessions == 0 && sim_serving(w) != NULL &&
+	       w->now_ns - w->elected_ns >= 3 * bound_ns &&
+	       w->now_ns - w->claims->stalled_until_ns >= 2 * bound_ns;
+}
+
+/* Returns the job if it has an open Claim call for this record. */
+static const struct claim_job *waiting_job(const struct world *w, const struct claim_record *r)
+{
+	const struct claim_job *j = &w->claims->jobs[r->name.job];
+
+	return j->app != NULL && j->step == MESSAGE_CLAIM && names_equal(&j->name, &r->name) ? j
+											     : NULL;
+}
+
 /* ---- the log -------------------------------------------------------------------------------- */
 
-static struct claim_record *record_new(struct sim_claims *k, const struct claim_name *name,
-				       struct session_id session)
+static struct claim_record *record_new(struct world *w, const struct entry *e,
+				       const struct claim_name *name, struct session_id session)
 {
+	struct sim_claims *k = w->claims;
 	struct claim_record *r = mem_alloc(sizeof(*r));
 
+	if (e->claim.pid == CLAIM_CONTINUES_PID)
+		violated(w, name, "C6: a request that continues a wait creates a claim");
+	for (uint32_t i = 0; i < CLAIM_RELEASES; i++) {
+		if (names_equal(&k->released[i], name))
+			violated(w, name, "C6: a released claim returns");
+	}
 	*r = (struct claim_record){.name = *name,
 				   .session = session,
+				   .created_ns = w->now_ns,
 				   .ended_ns = TIME_NEVER,
 				   .next = k->live};
 	k->live = r;
@@ -137,8 +185,7 @@ static void request_applied(struct world *w, const struct entry *e, const struct
 	} else if (!holds && e->kind == ENTRY_EXTEND) {
 		violated(w, &name, "C2: an extension succeeds without a hold");
 	} else {
-		renewed(w, r != NULL ? r : record_new(w->claims, &name, result->session), e,
-			result);
+		renewed(w, r != NULL ? r : record_new(w, e, &name, result->session), e, result);
 	}
 }
 
@@ -156,7 +203,7 @@ static void tick_applied(struct world *w, const struct cell *c, const struct ent
 	struct sim_claims *k = w->claims;
 	int64_t *last_ms = e->claim.delays_through.n != 0 ? &k->mark_ms : &k->tick_ms;
 
-	if (e->claim.expire_count > 0)
+	if (e->claim.expire_count > 0 || e->claim.absent_count > 0)
 		return;
 	if (*last_ms != 0 && e->claim.clock_ms - *last_ms < TICK_INTERVAL_MS)
 		sim_fail(w, "C4: the claim clock is logged twice within %" PRId64 " ms",
@@ -177,7 +224,8 @@ static void ended(struct world *w, struct claim_record *r, const struct entry *e
 
 	sim_trace(w, "job %u, id %s, %s: ended", r->name.job, r->name.id, r->name.path);
 	r->ended_ns = w->now_ns;
-	r->was_revoked = e->kind == ENTRY_REVOKE;
+	r->was_revoked = e->kind == ENTRY_REVOKE ||
+			 (e->kind == ENTRY_UNCLAIM && claim_is_supervised(&r->name));
 	r->next = k->ended;
 	k->ended = r;
 	promise_check(w, r);
@@ -216,6 +264,11 @@ static void state_compare(struct world *w, const struct cell *c, const struct en
 		n = cell_node(c, s->claim->instance);
 		r->node_is_deleted = n == NULL;
 		h = n != NULL ? cell_holder(c, n->instance, s->id, CLAIM_HANDLE) : NULL;
+		if (h == NULL && !r->is_collected && e->kind == ENTRY_CLAIM_CLOCK &&
+		    e->claim.absent_count > 0) {
+			r->grant = (struct grant){0};
+			r->token = 0;
+		}
 		if (r->token != 0 && (h == NULL || n->lock->period.n != r->token))
 			violated(w, &r->name, "C1: a claim has lost its hold");
 		if (s->claim->deadline_ms != r->deadline_ms)
@@ -233,6 +286,25 @@ static void state_compare(struct world *w, const struct cell *c, const struct en
 			 cell_claim_count(c), count);
 }
 
+static void absence_check(struct world *w, const struct entry *e)
+{
+	const int64_t bound_ns = sim_stretched(w, COLLECT_NS);
+
+	for (const struct claim_record *r = w->claims->live; r != NULL; r = r->next) {
+		const struct claim_job *j = waiting_job(w, r);
+
+		if (j == NULL || claim_is_proxied(&r->name) || !is_undisturbed(w) ||
+		    w->now_ns < j->sent_ns + bound_ns ||
+		    w->now_ns > j->sent_ns + j->wait_ns - bound_ns)
+			continue;
+		for (uint32_t i = 0; i < e->claim.absent_count; i++) {
+			if (e->claim.absent[i] == r->session.n)
+				violated(w, &r->name, "C7: a waiting job is passed over");
+		}
+	}
+	w->claims->tally.absences += e->claim.absent_count;
+}
+
 static void skip_check(struct world *w, const struct cell *c, const struct entry *e,
 		       const struct result *result)
 {
@@ -240,7 +312,7 @@ static void skip_check(struct world *w, const struct cell *c, const struct entry
 	const struct session *next;
 	int64_t left_ms;
 
-	if (e->kind != ENTRY_CLAIM_CLOCK)
+	if (e->kind != ENTRY_CLAIM_CLOCK || k->passes_over)
 		return;
 	if (e->claim.instance != 0)
 		k->skips_missed = 0;
@@ -259,6 +331,7 @@ void sim_claims_applied(struct world *w, const struct cell *c, const struct entr
 	if (k == NULL)
 		return;
 	k->created.n = 0;
+	k->passes_over = cell_meta(c)->format >= CELL_FORMAT_ABSENCE;
 	if (e->kind == ENTRY_EPOCH) {
 		k->skips_missed = 0;
 		k->tally.failovers += k->live != NULL;
@@ -272,6 +345,8 @@ void sim_claims_applied(struct world *w, const struct cell *c, const struct entr
 			tick_applied(w, c, e);
 		else
 			request_applied(w, e, &o->result);
+		if (e->kind == ENTRY_CLAIM_CLOCK)
+			absence_check(w, e);
 	}
 	state_compare(w, c, e);
 	skip_check(w, c, e, &o->result);
@@ -282,17 +357,22 @@ void sim_claims_applied(struct world *w, const struct cell *c, const struct entr
 /* Returns whether a job still waits for a lock that it got long ago, without a fault or a limit. */
 static bool missed_its_grant(struct world *w, const struct claim_record *r)
 {
-	const struct claim_job *j = &w->claims->jobs[r->name.job];
-	const int64_t bound_ns = sim_stretched(w, COLLECT_NS);
+	const struct claim_job *j = waiting_job(w, r);
 
-	if (r->token == 0 || r->is_collected || j->app == NULL || j->step != MESSAGE_CLAIM ||
-	    !names_equal(&j->name, &r->name))
+	return r->token != 0 && !r->is_collected && j != NULL && is_undisturbed(w) &&
+	       w->now_ns - time_later(r->granted_ns, j->sent_ns) > sim_stretched(w, COLLECT_NS);
+}
+
+/* Returns whether the lock waits for a job that has left, and that has never paused before. */
+static bool blocks_its_lock(struct world *w, const struct claim_record *r)
+{
+	const struct claim_job *j = &w->claims->jobs[r->name.job];
+
+	if (!w->claims->passes_over || r->token == 0 || r->is_collected || r->has_paused ||
+	    claim_is_proxied(&r->name) || waiting_job(w, r) != NULL || !is_undisturbed(w))
 		return false;
-	if (w->gray != NULL || w->limits.pending != 0 || w->limits.held != 0 ||
-	    w->limits.sessions != 0 || sim_serving(w) == NULL ||
-	    w->now_ns - w->elected_ns < 3 * bound_ns)
-		return false;
-	return w->now_ns - time_later(r->granted_ns, j->sent_ns) > bound_ns;
+	return r->created_ns > time_later(w->elected_ns, w->claims->stalled_until_ns) &&
+	       w->now_ns - time_later(r->granted_ns, j->done_ns) > sim_stretched(w, PASS_OVER_NS);
 }
 
 /* Followers restart to install a snapshot, and several may do so together. */
@@ -318,6 +398,8 @@ void claims_check_progress(struct world *w)
 			violated(w, &r->name, "C3: a claim does not expire on time");
 		if (missed_its_grant(w, r))
 			violated(w, &r->name, "liveness: a waiting job is not told of its grant");
+		if (blocks_its_lock(w, r))
+			violated(w, &r->name, "C7: the lock waits for a job that has left");
 	}
 }
 

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "apps/locker.h"
@@ -35,49 +36,89 @@ struct claim_name claim_name_of(const struct claim_change *change)
 	}
 	snprintf(name.id, sizeof(name.id), "%.*s", (int)change->id.size,
 		 (const char *)change->id.data);
+	name.run = (uint32_t)strtoul(name.id, NULL, 10);
 	snprintf(name.path, sizeof(name.path), LOCKER_CELL "%.*s", (int)change->path.size,
 		 (const char *)change->path.data);
 	return name;
 }
 
+static bool is_about_claim(const struct request *r)
+{
+	return r->kind == MESSAGE_CLAIM || r->kind == MESSAGE_EXTEND || r->kind == MESSAGE_UNCLAIM;
+}
+
 void sim_claims_request(uint32_t app, struct request *r)
 {
-	if (r->kind != MESSAGE_CLAIM && r->kind != MESSAGE_EXTEND && r->kind != MESSAGE_UNCLAIM)
+	if (!is_about_claim(r))
 		return;
 	r->principal = principal_of(app);
 	r->session.n = 0; /* The session belongs to the app's own principal. */
+	if (r->claim.place != 0)
+		r->claim.pid = CLAIM_CONTINUES_PID;
 }
 
-void claim_send_later(struct world *w, uint32_t job, struct request r)
+/* Without a pipe the packet is a unary call, and nobody gets the answer. */
+static struct sim_packet *packet_of(uint32_t job, struct request r)
 {
-	struct sim_packet **copy = &w->claims->copies[rng_below(&w->claims->rng, CLAIM_COPIES)];
+	struct sim_packet *packet;
 	struct buffer bytes;
 
 	r.claim.wait_ns = time_earlier(r.claim.wait_ns, WIRE_CLAIM_WAIT_MAX_NS);
 	buffer_init(&bytes, WIRE_MESSAGE_MAX_BYTES);
 	CHECK(wire_encode_client_envelope(1, &r, &bytes) == ERROR_OK);
-	free(*copy);
-	/* Without a pipe this is a unary call, and nobody gets the answer. */
-	*copy = mem_zalloc(sizeof(**copy) + bytes.size);
-	(*copy)->app = job % CLAIM_PRINCIPALS;
-	(*copy)->size = bytes.size;
-	memcpy((*copy)->data, bytes.data, bytes.size);
+	packet = mem_zalloc(sizeof(*packet) + bytes.size);
+	packet->app = job % CLAIM_PRINCIPALS;
+	packet->size = bytes.size;
+	memcpy(packet->data, bytes.data, bytes.size);
 	buffer_release(&bytes);
+	return packet;
+}
+
+/* Takes the packet, which may be NULL. */
+static void deliver(struct world *w, struct sim_packet *packet)
+{
+	const struct host *master = sim_serving(w);
+
+	if (packet == NULL || master == NULL) {
+		free(packet);
+		return;
+	}
+	sim_push(w, &(struct sim_event){.at_ns = w->now_ns,
+					.kind = EVENT_PACKET_TO_HOST,
+					.target = master->index,
+					.payload = packet});
+	w->claims->tally.copies++;
+}
+
+void claim_send_now(struct world *w, uint32_t job, struct request r)
+{
+	deliver(w, packet_of(job, r));
+}
+
+void claim_send_later(struct world *w, uint32_t job, struct request r)
+{
+	struct sim_packet **copy = &w->claims->copies[rng_below(&w->claims->rng, CLAIM_COPIES)];
+
+	free(*copy);
+	*copy = packet_of(job, r);
+}
+
+void sim_claims_sent(struct world *w, const struct sim_app *a, const struct request *r)
+{
+	if (w->claims == NULL || !is_about_claim(r))
+		return;
+	if (r->claim.wait_ns > 0 && r->claim.place == 0)
+		sim_fail(w, "C6: a%u continues a wait without saying so", a->index);
+	if (r->claim.stamp.present && rng_below(&w->claims->rng, 4) == 0)
+		claim_send_later(w, a->index, *r);
 }
 
 static void copy_deliver(struct world *w)
 {
 	struct sim_packet **copy = &w->claims->copies[rng_below(&w->claims->rng, CLAIM_COPIES)];
-	const struct host *master = sim_serving(w);
 
-	if (*copy == NULL || master == NULL)
-		return;
-	sim_push(w, &(struct sim_event){.at_ns = w->now_ns,
-					.kind = EVENT_PACKET_TO_HOST,
-					.target = master->index,
-					.payload = *copy});
+	deliver(w, *copy);
 	*copy = NULL;
-	w->claims->tally.copies++;
 }
 
 void sim_claims_probe(struct world *w)
@@ -96,7 +137,8 @@ bool sim_claim_as_acquire(const struct world *w, const struct entry *e, const st
 {
 	struct claim_acquire as;
 
-	if (e->kind != ENTRY_CLAIM || (w->claims->created.n == 0 && o->result.error != ERROR_BUSY))
+	if (e->kind != ENTRY_CLAIM || (w->claims->created.n == 0 &&
+				       (o->result.error != ERROR_BUSY || o->result.session.n != 0)))
 		return false;
 	as = (struct claim_acquire){{.kind = ENTRY_ACQUIRE, .session = w->claims->created}, *o};
 	as.entry.acquire.instance = o->result.instance;
@@ -171,6 +213,7 @@ void sim_claims_gather(const struct world *w, struct sim_claim_tally *t)
 	t->uncollected += w->claims->tally.uncollected;
 	t->failovers += w->claims->tally.failovers;
 	t->copies += w->claims->tally.copies;
+	t->absences += w->claims->tally.absences;
 	t->simulated_ns += w->now_ns;
 }
 
@@ -179,7 +222,8 @@ void sim_claims_print(const struct sim_claim_tally *t)
 	if (t->simulated_ns > 0)
 		printf("%" PRId64 " seconds with claims: %" PRIu64
 		       " grants and extensions, %" PRIu64 " expired, %" PRIu64
-		       " never collected, %" PRIu64 " failovers, %" PRIu64 " late requests\n",
+		       " never collected, %" PRIu64 " failovers, %" PRIu64
+		       " late requests, %" PRIu64 " absences\n",
 		       t->simulated_ns / NS_PER_S, t->promises, t->expired, t->uncollected,
-		       t->failovers, t->copies);
+		       t->failovers, t->copies, t->absences);
 }

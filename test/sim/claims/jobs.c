@@ -45,14 +45,14 @@ static void run_begin(struct world *w, struct claim_job *j)
 
 	j->step = MESSAGE_CLAIM;
 	j->token = 0;
-	if (other->run > j->run && one_in(w, 3)) {
-		j->run = other->run;
+	if (other->name.run > j->name.run && one_in(w, 3)) {
+		j->name.run = other->name.run;
 		memcpy(j->name.path, other->name.path, sizeof(j->name.path));
 	} else {
-		j->run = ++w->claims->last_run;
+		j->name.run = ++w->claims->last_run;
 		snprintf(j->name.path, sizeof(j->name.path), LOCKER_CELL "%s", path_draw(w));
 	}
-	snprintf(j->name.id, sizeof(j->name.id), "%u", j->run);
+	snprintf(j->name.id, sizeof(j->name.id), "%u", j->name.run);
 	j->is_shared = one_in(w, 4);
 }
 
@@ -90,6 +90,15 @@ static struct request request_draw(struct world *w, const struct claim_job *j,
 	return r;
 }
 
+/* The app abandons its connection after a while, and what it has sent there arrives later. */
+static void stall(struct world *w, const struct sim_app *a)
+{
+	const int64_t until_ns = w->now_ns + draw_ns(w, 500, 5000);
+
+	sim_pipes_app_late(w, a->index, until_ns);
+	w->claims->stalled_until_ns = time_later(w->claims->stalled_until_ns, until_ns);
+}
+
 static void call(struct world *w, struct claim_job *j, struct sim_app *a)
 {
 	const int64_t now_ns = sim_app_now(w, a);
@@ -101,14 +110,19 @@ static void call(struct world *w, struct claim_job *j, struct sim_app *a)
 			    sim_stretched(w, draw_ns(w, 1, one_in(w, 8) ? 30 : 6000));
 	if (j->step == MESSAGE_UNCLAIM)
 		claim_waive(w, j);
-	if (one_in(w, 4))
+	if (j->step == MESSAGE_CLAIM)
+		claim_wanted(w, j);
+	if (claim_is_proxied(&j->name) && one_in(w, 3))
 		claim_send_later(w, j->name.job, r);
+	if (!w->calm && one_in(w, 24))
+		stall(w, a);
 	sim_trace(w, "job %u at a%u: %s %s, id %s", j->name.job, a->index,
 		  message_kind_name(r.kind), j->name.path, j->name.id);
 	j->app = a;
 	j->app_life = a->life;
 	j->sent_ns = w->now_ns;
 	j->life_ns = r.claim.life_ns;
+	j->wait_ns = r.claim.wait_ns;
 	j->call = session_call(a->session, now_ns, &asked);
 	sim_app_carry_out(w, a);
 }
@@ -119,12 +133,15 @@ static void disturb(struct world *w, struct claim_job *j)
 
 	if (!a->alive || a->life != j->app_life) {
 		j->app = NULL;
+		j->done_ns = w->now_ns;
 		j->step = j->id_is_private ? 0 : j->step;
 	} else if (!a->paused && (w->calm ? j->step != MESSAGE_UNCLAIM : one_in(w, 400))) {
 		session_cancel(a->session, sim_app_now(w, a), j->call);
 		sim_app_carry_out(w, a);
 	} else if (!w->calm && is_at(j, sim_keys[LOCKER_REVOKED_KEY]) && one_in(w, 100)) {
 		sim_operator_revoke(w, j->name.path);
+	} else if (!w->calm && claim_is_supervised(&j->name) && one_in(w, 50)) {
+		claim_send_now(w, j->name.job, request_draw(w, j, MESSAGE_UNCLAIM));
 	}
 }
 
@@ -164,6 +181,13 @@ static void granted(struct world *w, struct claim_job *j, const struct sim_app *
 		j->next_ns = until_ns + draw_ns(w, -150, one_in(w, 3) ? 4000 : 50);
 }
 
+static void released(struct world *w, struct claim_job *j)
+{
+	claim_released(w, j);
+	j->step = !claim_is_proxied(&j->name) && one_in(w, 2) ? MESSAGE_CLAIM : 0;
+	j->token = 0;
+}
+
 static bool is_expected(const struct claim_job *j, enum error e)
 {
 	if (e == ERROR_LOCK_LOST)
@@ -183,7 +207,7 @@ bool sim_claims_done(struct world *w, struct sim_app *a, void *context, const st
 		j = context == &w->claims->jobs[i] ? context : j;
 	if (j == NULL)
 		return false;
-	sim_hash(w, j->name.job, j->run, (uint64_t)r->error);
+	sim_hash(w, j->name.job, j->name.run, (uint64_t)r->error);
 	sim_trace(w, "job %u: %s", j->name.job, error_name(r->error));
 	if (j->app != a)
 		sim_fail(w, "job %u: a call is completed twice", j->name.job);
@@ -191,9 +215,12 @@ bool sim_claims_done(struct world *w, struct sim_app *a, void *context, const st
 		sim_fail(w, "job %u: %s of %s ends with %s", j->name.job,
 			 message_kind_name(j->step), j->name.path, error_name(r->error));
 	j->app = NULL;
+	j->done_ns = w->now_ns;
 	j->next_ns = w->now_ns + draw_ns(w, 0, 1000);
-	if (j->step == MESSAGE_UNCLAIM)
-		j->step = r->error == ERROR_OK ? 0 : MESSAGE_UNCLAIM;
+	if (j->step == MESSAGE_UNCLAIM && r->error == ERROR_OK)
+		released(w, j);
+	else if (j->step == MESSAGE_UNCLAIM)
+		return true;
 	else if (r->error == ERROR_OK && (r->claim.grant.present || j->step == MESSAGE_EXTEND))
 		granted(w, j, a, r);
 	else if (j->id_is_private)

@@ -27,6 +27,8 @@ struct cell_genesis sim_cell(const struct world *w)
 		genesis.format = 0;
 	else if (w->options->profile->reaper && w->seed % 4 == 0)
 		genesis.format = CELL_FORMAT_DEATHS - 1;
+	else if (w->options->profile->claims && w->seed % 8 == 1)
+		genesis.format = CELL_FORMAT_ABSENCE - 1;
 	return genesis;
 }
 
