@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "gateway/http/head.h"
 #include "gateway/http/request.h"
 #include "gateway/http/secrets.h"
 #include "wire/path.h"
@@ -38,15 +39,64 @@ static void check_url(struct bytes input, enum http_method method)
 	free(url);
 }
 
+/* A value is part of one line, and has no blanks at its ends. */
+static void check_value(const char *value)
+{
+	const size_t size = value != NULL ? strlen(value) : 0;
+
+	if (size == 0)
+		return;
+	CHECK(strpbrk(value, "\r\n") == NULL);
+	CHECK(strchr(" \t", value[0]) == NULL && strchr(" \t", value[size - 1]) == NULL);
+}
+
+/* Parses a complete head with one more header, which precedes the empty line. */
+static enum http_head_result parse_with(struct bytes head, const char *header)
+{
+	const size_t size = head.size - (head.data[head.size - 2] == '\r' ? 2 : 1);
+	char *text = mem_format("%.*s%s\r\n\r\n", (int)size, (const char *)head.data, header);
+	const enum http_head_result result = http_head_parse(text, &(struct http_head){0});
+
+	free(text);
+	return result;
+}
+
+static void check_parsers(struct bytes scanned)
+{
+	char *text = bytes_to_text(scanned), *chunk = bytes_to_text(scanned);
+	struct http_head h;
+	const enum http_head_result result = http_head_parse(text, &h);
+
+	CHECK(strlen(chunk) == scanned.size);
+	if (result == HTTP_HEAD_COMPLETE) {
+		const char *const values[] = {h.url, h.authorization, h.host, h.origin,
+					      h.fetch_site};
+
+		CHECK(h.method[0] != '\0' && h.url[0] != '\0');
+		for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+			check_value(values[i]);
+	}
+	/* An unknown header changes nothing, and no other header can hide a body. */
+	CHECK(parse_with(scanned, "X: y") == result);
+	CHECK(parse_with(scanned, "content-length: 1") ==
+	      (result == HTTP_HEAD_MALFORMED ? result : HTTP_HEAD_HAS_BODY));
+	if (http_last_chunk_parse(chunk) == HTTP_HEAD_COMPLETE)
+		CHECK(chunk[0] == '0' && strtoull(chunk, NULL, 16) == 0);
+	free(chunk);
+	free(text);
+}
+
 /* The result must not depend on how the bytes arrive. */
 static void check_head(struct bytes input)
 {
 	struct http_head_scan whole = {0}, pieces = {0};
-	enum http_head result = HTTP_HEAD_PARTIAL;
+	enum http_head_result result = HTTP_HEAD_PARTIAL;
 
 	for (size_t n = 1; n <= input.size && result == HTTP_HEAD_PARTIAL; n++)
 		result = http_head_scan(&pieces, (struct bytes){input.data, n});
 	CHECK(http_head_scan(&whole, input) == result && whole.size_bytes == pieces.size_bytes);
+	if (result == HTTP_HEAD_COMPLETE)
+		check_parsers((struct bytes){input.data, whole.size_bytes});
 }
 
 static void check_secrets(struct bytes input)

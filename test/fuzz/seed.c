@@ -240,6 +240,13 @@ static void write_texts(void)
 	text("http", "claim", "/ls/local/a%2Fb?id=x+%41&for=1h30m&wait=5&shared=1&owner=o");
 	text("http", "extend", "/ls/prod/a/b?id=x&for=7d&token=12");
 	text("http", "head", "GET /?a&b HTTP/1.1\r\nCookie: a;b\r\n\r\nGET");
+	text("http", "headers",
+	     "PUT /a HTTP/1.0\r\nHost: h \r\nAuthorization:\tBearer s\r\nOrigin:\r\n"
+	     "Sec-Fetch-Site: none\nConnection: a, Keep-Alive\r\n\r\n");
+	text("http", "framing",
+	     "HEAD / HTTP/1.1\r\nContent-Length: 00\r\nTransfer-Encoding: chunked\r\n"
+	     "Expect: 100-continue\r\nConnection: close\r\n\r\n");
+	text("http", "last_chunk", "00;a=b\r\nX: y\r\n\r\n");
 	text("http", "secrets", "# c\r\nci /ls/local/a/ 0123456789abcdef # d\n");
 	text("sasl", "lines", "# c\na = b\nc=d\n");
 	text("sasl", "jaas", "/* c */ Server { m required // d\nuser_a=\"b\\\"\" user_c=d; };");

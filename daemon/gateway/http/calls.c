@@ -1,6 +1,5 @@
 #include "gateway/http/calls.h"
 
-#include <microhttpd.h>
 #include <string.h>
 
 #define UNCOLLECTED_LIFE_NS (5 * NS_PER_S)
@@ -115,7 +114,7 @@ static bool claim_finish(struct http_call *c, const struct reply *r,
 	/* After a timeout, the place in the queue is left to expire (H2). */
 	*ret_response = is_granted
 				? http_response_grant(r, &already_held)
-				: http_response_error(MHD_HTTP_CONFLICT, ERROR_BUSY,
+				: http_response_error(HTTP_CONFLICT, ERROR_BUSY,
 						      "the lock is still busy: repeat the request "
 						      "now to keep your place in the queue");
 	return true;

@@ -2,14 +2,15 @@
  * http: the HTTP/JSON API for claims (proto/chubby/v1/openapi.json). It stores nothing, and has its
  * own thread and session, so that HTTP clients and ZooKeeper clients cannot delay each other.
  *
- *   client ── connections.c ── socket pair ── server.c ── calls.c ── cell
+ *   client ── connections.c ── server.c ── calls.c ── cell
  *
  *   http.c         the thread, its event loop and its session
- *   server.c       libmicrohttpd: routing, authentication and suspended requests
+ *   server.c       routing, authentication and open requests
  *   connections.c  the clients' sockets: TLS, limits and timeouts
  *   calls.c        the calls to the cell that serve one request
+ *   head.c         the parser of request lines and headers
  *   request.c      the parser of URLs
- *   response.c     JSON bodies and status codes
+ *   response.c     status codes, headers and JSON bodies
  *   secrets.c      the parser and the table of bearer secrets
  *
  * Invariants

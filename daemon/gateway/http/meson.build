@@ -1,5 +1,5 @@
 # The parsers are a separate library, so that the fuzzer can link them.
-http_parse_lib = static_library('http_parse', files('request.c', 'secrets.c'),
+http_parse_lib = static_library('http_parse', files('head.c', 'request.c', 'secrets.c'),
   include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,
   dependencies: [wire_dep])
 http_parse_dep = declare_dependency(link_with: http_parse_lib, include_directories: daemon_inc,

@@ -1,7 +1,8 @@
 #include "gateway/http/response.h"
 
 #include <inttypes.h>
-#include <microhttpd.h>
+#include <stdio.h>
+#include <time.h>
 
 #include "base/check.h"
 #include "base/formats/json.h"
@@ -12,7 +13,7 @@
 #define LISTED_MAX 100
 #define LIST_MAX_BYTES ((size_t)32 << 10)
 
-static struct http_response response_new(unsigned status)
+static struct http_response response_new(enum http_status status)
 {
 	struct http_response r = {.status = status};
 
@@ -38,7 +39,7 @@ static const char *mode_name(enum wire_lock_mode mode)
 
 /* ---- errors --------------------------------------------------------------------------------- */
 
-struct http_response http_response_error(unsigned status, enum error e, const char *message)
+struct http_response http_response_error(enum http_status status, enum error e, const char *message)
 {
 	struct http_response r = response_new(status);
 
@@ -50,33 +51,32 @@ struct http_response http_response_error(unsigned status, enum error e, const ch
 
 static const struct refusal {
 	enum error error;
-	unsigned status;
+	enum http_status status;
 	const char *advice;
 } refusals[] = {
-	{ERROR_INVALID_ARGUMENT, MHD_HTTP_BAD_REQUEST, ""},
-	{ERROR_INVALID_PATH, MHD_HTTP_BAD_REQUEST,
-	 "; use a URL such as /v1/claims/ls/local/deploy"},
-	{ERROR_WRONG_CELL, MHD_HTTP_BAD_REQUEST, "; /ls/local names the cell of this gateway"},
-	{ERROR_TOO_LARGE, MHD_HTTP_BAD_REQUEST, ""},
-	{ERROR_PERMISSION_DENIED, MHD_HTTP_FORBIDDEN, ""},
-	{ERROR_NOT_FOUND, MHD_HTTP_NOT_FOUND, ""},
-	{ERROR_BUSY, MHD_HTTP_CONFLICT, "; retry later, or wait in the queue with wait=50s"},
-	{ERROR_ALREADY_HELD, MHD_HTTP_CONFLICT, ""},
-	{ERROR_CANCELLED, MHD_HTTP_CONFLICT, ""},
-	{ERROR_DEADLOCK, MHD_HTTP_CONFLICT, ""},
-	{ERROR_EXISTS, MHD_HTTP_CONFLICT, ""},
-	{ERROR_HANDLE_STALE, MHD_HTTP_CONFLICT, ""},
-	{ERROR_IS_DIRECTORY, MHD_HTTP_CONFLICT, ""},
-	{ERROR_LOCK_HELD, MHD_HTTP_CONFLICT, ""},
-	{ERROR_NOT_DIRECTORY, MHD_HTTP_CONFLICT,
+	{ERROR_INVALID_ARGUMENT, HTTP_BAD_REQUEST, ""},
+	{ERROR_INVALID_PATH, HTTP_BAD_REQUEST, "; use a URL such as /v1/claims/ls/local/deploy"},
+	{ERROR_WRONG_CELL, HTTP_BAD_REQUEST, "; /ls/local names the cell of this gateway"},
+	{ERROR_TOO_LARGE, HTTP_BAD_REQUEST, ""},
+	{ERROR_PERMISSION_DENIED, HTTP_FORBIDDEN, ""},
+	{ERROR_NOT_FOUND, HTTP_NOT_FOUND, ""},
+	{ERROR_BUSY, HTTP_CONFLICT, "; retry later, or wait in the queue with wait=50s"},
+	{ERROR_ALREADY_HELD, HTTP_CONFLICT, ""},
+	{ERROR_CANCELLED, HTTP_CONFLICT, ""},
+	{ERROR_DEADLOCK, HTTP_CONFLICT, ""},
+	{ERROR_EXISTS, HTTP_CONFLICT, ""},
+	{ERROR_HANDLE_STALE, HTTP_CONFLICT, ""},
+	{ERROR_IS_DIRECTORY, HTTP_CONFLICT, ""},
+	{ERROR_LOCK_HELD, HTTP_CONFLICT, ""},
+	{ERROR_NOT_DIRECTORY, HTTP_CONFLICT,
 	 "; a parent in this path is a file, such as another lock: choose a different path"},
-	{ERROR_WRONG_KIND, MHD_HTTP_CONFLICT, ""},
-	{ERROR_LOCK_LOST, MHD_HTTP_GONE, "; stop the work that the lock protects"},
-	{ERROR_RESOURCE_EXHAUSTED, MHD_HTTP_TOO_MANY_REQUESTS, ""},
-	{ERROR_STORAGE_FULL, MHD_HTTP_TOO_MANY_REQUESTS, ""},
-	{ERROR_UNIMPLEMENTED, MHD_HTTP_NOT_IMPLEMENTED, ""},
+	{ERROR_WRONG_KIND, HTTP_CONFLICT, ""},
+	{ERROR_LOCK_LOST, HTTP_GONE, "; stop the work that the lock protects"},
+	{ERROR_RESOURCE_EXHAUSTED, HTTP_TOO_MANY_REQUESTS, ""},
+	{ERROR_STORAGE_FULL, HTTP_TOO_MANY_REQUESTS, ""},
+	{ERROR_UNIMPLEMENTED, HTTP_NOT_IMPLEMENTED, ""},
 	/* The last row stands for all other errors. */
-	{ERROR_UNAVAILABLE, MHD_HTTP_SERVICE_UNAVAILABLE, "; send the same request again"},
+	{ERROR_UNAVAILABLE, HTTP_SERVICE_UNAVAILABLE, "; send the same request again"},
 };
 
 struct http_response http_response_refusal(enum error e, struct bytes message)
@@ -100,7 +100,7 @@ struct http_response http_response_refusal(enum error e, struct bytes message)
 struct http_response http_response_grant(const struct reply *r, const bool *already_held)
 {
 	const struct wire_grant *grant = &r->claim.grant;
-	struct http_response out = response_new(MHD_HTTP_OK);
+	struct http_response out = response_new(HTTP_OK);
 	struct sequencer sequencer;
 
 	if (sequencer_parse(grant->sequencer, &sequencer) != ERROR_OK)
@@ -118,7 +118,7 @@ struct http_response http_response_grant(const struct reply *r, const bool *alre
 
 struct http_response http_response_release(bool released)
 {
-	struct http_response r = response_new(MHD_HTTP_OK);
+	struct http_response r = response_new(HTTP_OK);
 
 	CHECK(json_add(&r.body, "{\"released\":%s}\n", boolean(released)));
 	return r;
@@ -146,7 +146,7 @@ void http_contenders_add(struct http_contenders *list, const struct wire_lock_pa
 struct http_response http_response_lock(const struct http_contenders *holders,
 					const struct http_contenders *waiters)
 {
-	struct http_response r = response_new(MHD_HTTP_OK);
+	struct http_response r = response_new(HTTP_OK);
 	struct buffer *b = &r.body;
 
 	CHECK(json_add(b, "{\"holders\":[") && buffer_append(b, buffer_view(&holders->json)));
@@ -156,25 +156,102 @@ struct http_response http_response_lock(const struct http_contenders *holders,
 	return r;
 }
 
-/* ---- metrics -------------------------------------------------------------------------------- */
+/* ---- headers -------------------------------------------------------------------------------- */
 
-enum http_outcome http_outcome_of(unsigned status)
+static const char *reason_of(enum http_status status)
 {
 	switch (status) {
-	case MHD_HTTP_OK:
+	case HTTP_OK:
+		return "OK";
+	case HTTP_BAD_REQUEST:
+		return "Bad Request";
+	case HTTP_UNAUTHORIZED:
+		return "Unauthorized";
+	case HTTP_FORBIDDEN:
+		return "Forbidden";
+	case HTTP_NOT_FOUND:
+		return "Not Found";
+	case HTTP_METHOD_NOT_ALLOWED:
+		return "Method Not Allowed";
+	case HTTP_REQUEST_TIMEOUT:
+		return "Request Timeout";
+	case HTTP_CONFLICT:
+		return "Conflict";
+	case HTTP_GONE:
+		return "Gone";
+	case HTTP_CONTENT_TOO_LARGE:
+		return "Content Too Large";
+	case HTTP_URI_TOO_LONG:
+		return "URI Too Long";
+	case HTTP_TOO_MANY_REQUESTS:
+		return "Too Many Requests";
+	case HTTP_HEADERS_TOO_LARGE:
+		return "Request Header Fields Too Large";
+	case HTTP_NOT_IMPLEMENTED:
+		return "Not Implemented";
+	case HTTP_SERVICE_UNAVAILABLE:
+		return "Service Unavailable";
+	case HTTP_NO_STATUS:
+		break;
+	}
+	return "";
+}
+
+static const char *advice_header_of(enum http_status status)
+{
+	if (status == HTTP_UNAUTHORIZED)
+		return "WWW-Authenticate: Bearer\r\n";
+	if (status == HTTP_TOO_MANY_REQUESTS || status == HTTP_SERVICE_UNAVAILABLE)
+		return "Retry-After: 1\r\n";
+	return "";
+}
+
+char *http_response_head(const struct http_response *r, enum http_persistence persistence,
+			 int64_t now_unix_ms)
+{
+	static const char *const connection_headers[] = {
+		[HTTP_CLOSE] = "Connection: close\r\n",
+		[HTTP_PERSIST] = "",
+		[HTTP_KEEP_ALIVE] = "Connection: Keep-Alive\r\n",
+	};
+	const time_t now = (time_t)(now_unix_ms / 1000);
+	char date[64] = "", allow[64] = "";
+	struct tm utc;
+
+	/* The daemon keeps the C locale, so the names of days and months are English. */
+	if (gmtime_r(&now, &utc) != NULL)
+		CHECK(strftime(date, sizeof(date), "Date: %a, %d %b %Y %T GMT\r\n", &utc) > 0);
+	if (r->allowed_methods != NULL)
+		snprintf(allow, sizeof(allow), "Allow: %s\r\n", r->allowed_methods);
+	return mem_format("HTTP/1.1 %d %s\r\n%s%s"
+			  "Content-Type: application/json\r\n"
+			  "Cache-Control: no-store\r\n"
+			  "X-Content-Type-Options: nosniff\r\n"
+			  "%s%sContent-Length: %zu\r\n\r\n",
+			  (int)r->status, reason_of(r->status), date,
+			  connection_headers[persistence], allow, advice_header_of(r->status),
+			  r->body.size);
+}
+
+/* ---- metrics -------------------------------------------------------------------------------- */
+
+enum http_outcome http_outcome_of(enum http_status status)
+{
+	switch (status) {
+	case HTTP_OK:
 		return HTTP_OUTCOME_OK;
-	case MHD_HTTP_CONFLICT:
+	case HTTP_CONFLICT:
 		return HTTP_OUTCOME_BUSY;
-	case MHD_HTTP_GONE:
+	case HTTP_GONE:
 		return HTTP_OUTCOME_LOST;
-	case MHD_HTTP_UNAUTHORIZED:
-	case MHD_HTTP_FORBIDDEN:
+	case HTTP_UNAUTHORIZED:
+	case HTTP_FORBIDDEN:
 		return HTTP_OUTCOME_DENIED;
-	case MHD_HTTP_TOO_MANY_REQUESTS:
+	case HTTP_TOO_MANY_REQUESTS:
 		return HTTP_OUTCOME_LIMIT;
 	default:
-		return status < MHD_HTTP_INTERNAL_SERVER_ERROR ? HTTP_OUTCOME_INVALID
-							       : HTTP_OUTCOME_UNAVAILABLE;
+		return status < HTTP_NOT_IMPLEMENTED ? HTTP_OUTCOME_INVALID
+						     : HTTP_OUTCOME_UNAVAILABLE;
 	}
 }
 

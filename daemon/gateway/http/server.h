@@ -1,4 +1,4 @@
-/* server: routes and authenticates HTTP requests, and suspends them until the cell has answered. */
+/* server: routes and authenticates HTTP requests, and keeps them until the cell has answered. */
 #ifndef CHUBBY_GATEWAY_HTTP_SERVER_H
 #define CHUBBY_GATEWAY_HTTP_SERVER_H
 

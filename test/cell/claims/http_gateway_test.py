@@ -160,6 +160,8 @@ def bad_requests(s):
             (400, PUT + b"no colon\r\n\r\n"), (400, b"hello\r\n\r\n"), (400, b"\x16\x03\x01"),
             (400, b"GET / HTTP/9.9\r\n\r\n"), (404, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"),
             (400, PUT + b"A: b\r\n c\r\n\r\n"), (400, PUT + b": b\r\n\r\n"),
+            (400, PUT + b"Content-Length : 5\r\n\r\n"), (400, PUT + CHUNKED + b"0x\r\n\r\n"),
+            (413, PUT + CHUNKED + b"02\r\n{}\r\n0\r\n\r\n"),
             (403, PUT + b"Origin: null\r\n\r\n"), (403, GET + b"Sec-Fetch-Site: same-site\r\n\r\n"),
             (403, PUT.replace(b"localhost", b"127.0.0.1.example") + b"\r\n")]:
         status, body = received(sent(g, data))
@@ -176,6 +178,38 @@ def framing(s):
     with sent(s.gateway, b"".join(requests) + GET + b"Connection: close\r\n\r\n") as connection:
         text = connection.makefile("rb").read()
     assert re.findall(rb"HTTP/1.1 (\d+)", text) == [b"200"] * 16, text
+
+
+@case
+def persistence(s):
+    """the version and the Connection header decide whether a connection serves another request"""
+    old = GET.replace(b"1.1", b"1.0")
+    for data, header, count in [
+            (GET + b"\r\n", None, 2), (GET + b"connection: TE, Close\r\n\r\n", "close", 1),
+            (old + b"\r\n", "close", 1), (old + b"Connection: keep-alive\r\n\r\n", "Keep-Alive", 2),
+            (GET + b"Content-Length: 0\r\n\r\n", None, 2),
+            (GET + b"Content-Length: 0\r\n" + CHUNKED + b"0\r\n\r\n", "close", 1)]:
+        with sent(s.gateway, data + old + b"\r\n") as connection:
+            stream = connection.makefile("rb")
+            assert stream.readline() == b"HTTP/1.1 200 OK\r\n", data
+            headers = http.client.parse_headers(stream)
+            assert headers["Connection"] == header and headers["Date"].endswith(" GMT"), data
+            assert 1 + stream.read().count(b"HTTP/1.1 200") == count, data
+
+
+@case
+def head_and_continue(s):
+    """HEAD gets no body, and a client that expects 100 Continue gets it before its last chunk"""
+    with sent(s.gateway, GET.replace(b"GET", b"HEAD") + b"\r\n") as connection:
+        stream = connection.makefile("rb")
+        assert stream.readline() == b"HTTP/1.1 200 OK\r\n"
+        size = int(http.client.parse_headers(stream)["Content-Length"])
+        connection.sendall(GET + b"Expect: 100-continue\r\n" + CHUNKED)
+        assert stream.readline() + stream.readline() == b"HTTP/1.1 100 Continue\r\n\r\n"
+        connection.sendall(b"0;a=b\r\nX: y\r\n\r\n")
+        assert stream.readline() == b"HTTP/1.1 200 OK\r\n"
+        http.client.parse_headers(stream)
+        assert json.loads(stream.read(size))["holders"] == []
 
 
 @case
