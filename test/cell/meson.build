@@ -131,6 +131,7 @@ cell_tests = [
   ['cell_restore',     'cell',    300, ''],
   ['claim_tool',       'cell',    300, 'claim_library'],
   ['http_gateway',     'cell',    300, ''],
+  ['http_parents',     'cell',    180, ''],
   ['reap_tool',        'cell',    300, 'holder'],
   ['cli',              'nightly', 240, ''],
   ['clock',            'cell',    180, 'clock_shim worker'],

@@ -23,6 +23,7 @@ void http_call_init(struct http_call *c, const struct http_request *r, bool has_
 
 void http_call_release(struct http_call *c)
 {
+	http_parents_release(&c->parents);
 	buffer_release(&c->holders.json);
 	buffer_release(&c->waiters.json);
 }
@@ -32,7 +33,9 @@ uint64_t http_call_send(const struct http_call *c, struct session *s, int64_t no
 	struct request r = {.kind = MESSAGE_CLAIM, .claim = c->request.claim};
 
 	r.claim.wait_ns = 0;
-	if (c->request.method == HTTP_GET) {
+	if (c->parents.count > 0) {
+		r = http_parents_request(&c->parents);
+	} else if (c->request.method == HTTP_GET) {
 		r = (struct request){.kind = MESSAGE_CONTENDERS};
 		r.contenders.path = c->request.claim.path;
 		r.contenders.after = (struct bytes){c->page, c->page_bytes};
@@ -120,9 +123,17 @@ static bool claim_finish(struct http_call *c, const struct reply *r,
 	return true;
 }
 
+static bool needs_parents(const struct http_call *c, const struct reply *r)
+{
+	return c->request.method == HTTP_PUT && c->step == HTTP_STEP_FIRST &&
+	       r->error == ERROR_NOT_FOUND;
+}
+
 bool http_call_finish(struct http_call *c, const struct reply *r,
 		      struct http_response *ret_response)
 {
+	if (c->parents.count > 0 || needs_parents(c, r))
+		return http_parents_finish(&c->parents, &c->request, r, ret_response);
 	if (r->error != ERROR_OK)
 		*ret_response = refusal_of(c, r);
 	else if (c->request.method == HTTP_GET)

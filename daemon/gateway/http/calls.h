@@ -11,6 +11,7 @@
 #ifndef CHUBBY_GATEWAY_HTTP_CALLS_H
 #define CHUBBY_GATEWAY_HTTP_CALLS_H
 
+#include "gateway/http/parents.h"
 #include "gateway/http/request.h"
 #include "gateway/http/response.h"
 #include "session/session.h"
@@ -27,6 +28,7 @@ struct http_call {
 	enum http_step step;
 	bool may_wait;
 	int64_t wait_until_ns, deadline_ns;
+	struct http_parents parents; /* used during the first step of a PUT */
 	struct http_contenders holders, waiters;
 	uint8_t page[WIRE_CONTENDERS_MARK_BYTES];
 	size_t page_bytes;

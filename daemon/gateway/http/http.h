@@ -8,6 +8,7 @@
  *   server.c       routing, authentication and open requests
  *   connections.c  the clients' sockets: TLS, limits and timeouts
  *   calls.c        the calls to the cell that serve one request
+ *   parents.c      the creation of a lock's missing parent directories
  *   head.c         the parser of request lines and headers
  *   request.c      the parser of URLs
  *   response.c     status codes, headers and JSON bodies

@@ -143,7 +143,6 @@ def bad_parameters(s):
         assert status == 400 and words in body["message"], (url, status, body)
     assert s.gateway.call("PATCH", "/ls/local/x", id=ID, life=5, token=0)[0] == 400
     assert s.gateway.call("PUT", "/ls/elsewhere/x", id=ID, life=5)[0] == 400
-    assert s.gateway.call("PUT", "/ls/local/missing/x", id=ID, life=5)[0] == 404
     assert s.gateway.call("POST", "/ls/local/x", id=ID, life=5)[0] == 405
 
 
