@@ -69,6 +69,20 @@ static void add_reasons(struct web_gateway *w, const struct zookeeper_figures *z
 		      "reason", refusals[i]);
 }
 
+static void add_http_latencies(struct web_gateway *w, const struct http_figures *h)
+{
+	for (enum http_method m = HTTP_GET; m < HTTP_METHOD_COUNT; m++) {
+		struct web_histogram *row;
+
+		CHECK(w->histogram_count < WEB_HISTOGRAMS_MAX);
+		row = &w->histograms[w->histogram_count++];
+		row->name = "http_request_seconds";
+		row->help = "latency of HTTP requests that did not wait for a busy lock";
+		row->values = h->latencies[m];
+		snprintf(row->labels, sizeof(row->labels), "method=\"%s\"", http_method_name(m));
+	}
+}
+
 static void add_http(struct web_gateway *w, const struct http_figures *h)
 {
 	add(w, "http_connections", "gauge", "open HTTP connections", (double)h->connections);
@@ -81,6 +95,7 @@ static void add_http(struct web_gateway *w, const struct http_figures *h)
 		label(add(w, "http_responses_total", "counter", "HTTP responses",
 			  (double)h->responses[o]),
 		      "result", http_outcome_name(o));
+	add_http_latencies(w, h);
 }
 
 void gateway_figures_publish(struct web *web, const struct gateway_figures *g,

@@ -170,21 +170,30 @@ static double seconds(int64_t ns)
 	return (double)ns / (double)NS_PER_S;
 }
 
+static void add_histogram_lines(struct buffer *b, const char *name, const char *labels,
+				const struct histogram *h)
+{
+	const bool has_labels = labels[0] != '\0';
+	const char *comma = has_labels ? "," : "";
+	const char *left = has_labels ? "{" : "", *right = has_labels ? "}" : "";
+	unsigned long long count = 0;
+
+	for (int i = 0; i < HISTOGRAM_BOUNDS; i++) {
+		count += h->counts[i];
+		add(b, "chubby_%s_bucket{%s%sle=\"%g\"} %llu\n", name, labels, comma,
+		    seconds(histogram_bound_ns(h, i)), count);
+	}
+	count += h->counts[HISTOGRAM_BOUNDS];
+	add(b, "chubby_%s_bucket{%s%sle=\"+Inf\"} %llu\n", name, labels, comma, count);
+	add(b, "chubby_%s_sum%s%s%s %.6f\n", name, left, labels, right, seconds(h->sum_ns));
+	add(b, "chubby_%s_count%s%s%s %llu\n", name, left, labels, right, count);
+}
+
 static void add_histogram(struct buffer *b, const char *name, const char *help,
 			  const struct histogram *h)
 {
-	uint64_t count = 0;
-
 	add_head(b, name, "histogram", help);
-	for (int i = 0; i < HISTOGRAM_BOUNDS; i++) {
-		count += h->counts[i];
-		add(b, "chubby_%s_bucket{le=\"%g\"} %llu\n", name,
-		    seconds(histogram_bound_ns(h, i)), (unsigned long long)count);
-	}
-	count += h->counts[HISTOGRAM_BOUNDS];
-	add(b, "chubby_%s_bucket{le=\"+Inf\"} %llu\nchubby_%s_sum %.6f\nchubby_%s_count %llu\n",
-	    name, (unsigned long long)count, name, seconds(h->sum_ns), name,
-	    (unsigned long long)count);
+	add_histogram_lines(b, name, "", h);
 }
 
 static void add_histograms(const struct web_times *t, struct buffer *b)
@@ -353,6 +362,15 @@ void page_gateway_metrics(const struct web_gateway *g, struct buffer *b)
 			add_head(b, name, m->type, m->help);
 		add(b, "chubby_%s%s%s%s %.15g\n", name, has_labels ? "{" : "", m->labels,
 		    has_labels ? "}" : "", m->value);
+	}
+	for (uint32_t i = 0; i < g->histogram_count; i++) {
+		const struct web_histogram *h = &g->histograms[i];
+		char name[64];
+
+		snprintf(name, sizeof(name), "gateway_%s", h->name);
+		if (i == 0 || strcmp(h->name, g->histograms[i - 1].name) != 0)
+			add_head(b, name, "histogram", h->help);
+		add_histogram_lines(b, name, h->labels, &h->values);
 	}
 	add_head(b, "gateway_request_seconds", "summary", "from a request until its answer");
 	add(b,

@@ -122,12 +122,20 @@ struct web_snapshot {
 };
 
 #define WEB_METRICS_MAX 64
+#define WEB_HISTOGRAMS_MAX 4
 
 /* One line of /metrics. Lines of one name follow each other. */
 struct web_metric {
 	const char *name, *type, *help; /* constants; the name is without "chubby_gateway_" */
 	char labels[112];               /* such as reason="limit"; may be empty */
 	double value;
+};
+
+/* One histogram of /metrics. Histograms of one name follow each other. */
+struct web_histogram {
+	const char *name, *help; /* as in struct web_metric */
+	char labels[32];
+	struct histogram values;
 };
 
 /* A gateway publishes this in place of a replica's snapshot. */
@@ -137,6 +145,8 @@ struct web_gateway {
 	uint64_t requests_ns;
 	uint32_t metric_count;
 	struct web_metric metrics[WEB_METRICS_MAX];
+	uint32_t histogram_count;
+	struct web_histogram histograms[WEB_HISTOGRAMS_MAX];
 	int64_t published_ns;
 };
 

@@ -2,7 +2,9 @@
 #ifndef CHUBBY_GATEWAY_HTTP_FIGURES_H
 #define CHUBBY_GATEWAY_HTTP_FIGURES_H
 
+#include "gateway/http/request.h"
 #include "gateway/http/response.h"
+#include "support/histogram.h"
 
 struct http_figures {
 	int64_t published_ns;
@@ -10,6 +12,7 @@ struct http_figures {
 	uint64_t connections, connections_limit;
 	uint64_t waiters, waiters_limit;
 	uint64_t responses[HTTP_OUTCOME_COUNT];
+	struct histogram latencies[HTTP_METHOD_COUNT];
 	bool is_encrypted;
 	int64_t certificate_left_s;
 };

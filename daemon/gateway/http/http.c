@@ -17,6 +17,8 @@
 /* Clients are served when the cell's replies pause, and at least this often. */
 #define SERVE_EVERY_NS (5 * NS_PER_MS)
 #define RELOAD_EVERY_NS (2 * NS_PER_S)
+/* The latency buckets range from this bound to 10 seconds, the timeout of a request. */
+#define LATENCY_LEAST_NS (NS_PER_MS / 10)
 #define CONNECT_NS (5 * NS_PER_S)
 #define RETRY_NS NS_PER_S
 #define CLOSE_TIMEOUT_NS (2 * NS_PER_S)
@@ -254,6 +256,8 @@ enum error http_gateway_start(struct http_gateway *h, char **ret_trouble)
 		.is_encrypted = h->tls != NULL,
 		.certificate_left_s = h->tls != NULL ? tls_server_renew(h->tls) : 0,
 	};
+	for (enum http_method m = HTTP_GET; m < HTTP_METHOD_COUNT; m++)
+		h->figures.latencies[m].least_ns = LATENCY_LEAST_NS;
 	h->shared.figures = h->figures;
 	h->shared.limits = limits_of(h->settings);
 	h->server = http_server_new(

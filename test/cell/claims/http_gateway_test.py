@@ -130,6 +130,31 @@ def paused_gateway(s):
 
 
 @case
+def latency(s):
+    """the histogram counts requests by method, except for invalid ones and those that waited"""
+    def series(suffix):
+        pattern = rf'(?m)^chubby_gateway_http_request_seconds_{suffix} (\S+)$'
+        return {m: float(n) for m, n in re.findall(pattern, g.page("/metrics")[1])}
+
+    path = "/ls/local/latency"
+    with HttpGateway(s.cell) as g:
+        ok(g.call("PUT", path, id="a", life="1h", wait=60))
+        assert g.call("PUT", path, id="b", life=5)[0] == 409
+        assert g.call("PATCH", path)[0] == 400
+        waiter = g.send("PUT", path, id="b", life="1h", wait=60)
+        wait_queued(s.gateway, path, 1)
+        ok(s.gateway.call("DELETE", path, id="a"))
+        ok(response_of(waiter))
+        assert g.call("PUT", path, id="c", life=5, wait="50ms")[0] == 409
+        ok(g.call("DELETE", path, id="b"))
+        counts = r'count\{method="(\w+)"\}'
+        wait_for("the last request", lambda: series(counts)["DELETE"] == 1)
+        assert series(counts) == {"GET": 0, "PUT": 2, "PATCH": 0, "DELETE": 1}
+        assert series(r'bucket\{method="(\w+)",le="\+Inf"\}') == series(counts)
+        assert series(r'sum\{method="(\w+)"\}')["PUT"] > 0
+
+
+@case
 def bad_parameters(s):
     """an invalid path or parameter gets an error that names it"""
     for url, words in [
