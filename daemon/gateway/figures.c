@@ -91,6 +91,8 @@ static void add_http(struct web_gateway *w, const struct http_figures *h)
 	add(w, "http_waiters", "gauge", "HTTP requests that wait for a lock", (double)h->waiters);
 	add(w, "http_waiters_limit", "gauge", "maximum number of waiting HTTP requests",
 	    (double)h->waiters_limit);
+	add(w, "http_secrets_load_failed", "gauge",
+	    "1 while the file of HTTP secrets is unreadable or invalid", h->secrets_have_failed);
 	for (enum http_outcome o = HTTP_OUTCOME_OK; o < HTTP_OUTCOME_COUNT; o++)
 		label(add(w, "http_responses_total", "counter", "HTTP responses",
 			  (double)h->responses[o]),

@@ -358,6 +358,15 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 15m
         exp_samples: [{labels: '{alertname="ChubbyGatewayFull"}', value: 1}]
+  - name: one gateway cannot load its secrets, and another recovers quickly
+    interval: 30s
+    input_series:
+      - {series: 'chubby_gateway_http_secrets_load_failed{job="chubby-gateway",cell="c",instance="g"}', values: '0x10 1x200'}
+      - {series: 'chubby_gateway_http_secrets_load_failed{job="chubby-gateway",cell="c",instance="h"}', values: '0x20 1x4 0x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="ChubbyGatewaySecretsInvalid",instance="g"}', value: 1}]
   - name: the certificate of a gateway expires
     interval: 30s
     input_series:

@@ -13,6 +13,7 @@ struct http_figures {
 	uint64_t waiters, waiters_limit;
 	uint64_t responses[HTTP_OUTCOME_COUNT];
 	struct histogram latencies[HTTP_METHOD_COUNT];
+	bool secrets_have_failed; /* The main thread adds this, because it reads the file. */
 	bool is_encrypted;
 	int64_t certificate_left_s;
 };

@@ -293,6 +293,7 @@ void http_gateway_tick(struct http_gateway *h, int64_t now_ns, struct http_figur
 	h->shared.limits = limits_of(h->settings);
 	*ret_figures = h->shared.figures;
 	pthread_mutex_unlock(&h->mutex);
+	ret_figures->secrets_have_failed = h->file.has_failed;
 }
 
 void http_gateway_free(struct http_gateway *h)

@@ -44,6 +44,8 @@ static char *change_read(struct secrets_file *f, struct http_secrets **ret_secre
 		cause = mem_strdup(code == ESPIPE ? "it must be a regular file" : strerror(code));
 	else if (state != f->last_state)
 		cause = http_secrets_parse((struct bytes){text, size}, ret_secrets);
+	if (state != f->last_state)
+		f->has_failed = cause != NULL;
 	f->last_state = state;
 	if (cause != NULL)
 		trouble = mem_format("http-secrets %s: %s", f->path, cause);

@@ -7,6 +7,7 @@
 struct secrets_file {
 	const char *path;    /* borrowed */
 	uint64_t last_state; /* the hash of the last contents, or the last errno */
+	bool has_failed;     /* In that state, the file is unreadable or invalid. */
 };
 
 /* Returns NULL, or a message that the caller frees. The file must contain a secret. */

@@ -261,11 +261,15 @@ def secrets(s):
             os.rename(f"{renewed}/client-port/{name}", f"{own}/{name}")
         replace(file, f"ci /ls/local/ci {SECRET}2\n")
         wait_for("the revocation", lambda: g.call("GET", path, bearer(SECRET))[0] == 401)
+        assert g.metrics()["http_secrets_load_failed"] == 0
         replace(file, f"ci {SECRET} /ls/local/ci\n")
         g.wait_logged("the HTTP secrets stay as they were")
+        g.wait_metric("http_secrets_load_failed", 1)
         wait_for("the renewal", lambda: g.metrics()["certificate_expires_seconds"] <= 2 * 86400)
         assert "ca.crt" not in g.log()
         assert ok(g.call("DELETE", path, bearer(SECRET + "2"), id=ID))["released"]
+        replace(file, f"ci /ls/local/ci {SECRET}2\n")
+        g.wait_metric("http_secrets_load_failed", 0)
         assert not re.search(f"{ID}|secret-", g.log() + c.log(1) + g.page("/metrics")[1])
 
 

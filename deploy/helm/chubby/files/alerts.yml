@@ -267,3 +267,12 @@ groups:
           summary: "Gateway {{ $labels.instance }} refuses connections, for the reason {{ $labels.reason }}."
           action: "Find a program that leaks connections, raise the limit, or add a gateway."
           runbook: docs/alerts.md#chubbygatewayfull
+
+      - alert: ChubbyGatewaySecretsInvalid
+        expr: chubby_gateway_http_secrets_load_failed == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Gateway {{ $labels.instance }} cannot load its HTTP secrets, and still accepts the previous ones."
+          action: "Correct the file before the gateway restarts. The gateway's log gives the reason."
+          runbook: docs/alerts.md#chubbygatewaysecretsinvalid
