@@ -319,6 +319,8 @@ cell_tests += [
   ['claim_pages',      'cell',    300, ''],
   ['claim_monitoring', 'cell',    180, ''],
   ['claim_monitoring-long', 'nightly', 180, '', 'claim_monitoring status_page'],
+  ['openapi',          'cell',    120, '', 'openapi integer_formats'],
+  ['openapi_client',   'builds',  600, ''],
   ['openapi-long',     'nightly', 1200, '', 'openapi'],
   ['bad_clients',      'cell',    240, ''],
   ['bad_clients-long', 'nightly', 600, '', 'bad_clients idle_clients --clients 10000'],

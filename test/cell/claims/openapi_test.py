@@ -3,6 +3,7 @@
 The test installs Schemathesis with pip, unless CHUBBY_TEST_SCHEMATHESIS names the program.
 """
 import contextlib
+import functools
 import json
 import os
 import subprocess
@@ -31,30 +32,51 @@ expected-statuses = [400, 401, 404, 405, 414, 431]
 
 @cases.share
 @contextlib.contextmanager
-def installed():
-    global PROGRAM
-    with tempfile.TemporaryDirectory() as venv:
-        PROGRAM = os.environ.get("CHUBBY_TEST_SCHEMATHESIS")
-        if not PROGRAM:
-            subprocess.run([sys.executable, "-m", "venv", venv], check=True)
-            subprocess.run([f"{venv}/bin/pip", "install", "-q", "schemathesis==4.32.5"], check=True)
-            PROGRAM = f"{venv}/bin/schemathesis"
+def scratch():
+    global VENV
+    with tempfile.TemporaryDirectory() as VENV:
         yield
+
+
+@functools.lru_cache(maxsize=None)
+def schemathesis():
+    """Returns the program. It is installed on first use, because not every case needs it."""
+    if program := os.environ.get("CHUBBY_TEST_SCHEMATHESIS"):
+        return program
+    subprocess.run([sys.executable, "-m", "venv", VENV], check=True)
+    subprocess.run([f"{VENV}/bin/pip", "install", "-q", "schemathesis==4.32.5"], check=True)
+    return f"{VENV}/bin/schemathesis"
 
 
 def check(c, g, config, *options):
     """Returns the pairs of method and status that occurred."""
     Path(c.path("schemathesis.toml")).write_text(CONFIG + config)
     result = subprocess.run(
-        [PROGRAM, "run", DOCUMENT, "--url", f"http://{g.address}", "--checks", "all", "--no-color",
-         "--max-examples", str(EXAMPLES), "--seed", str(cases.seed()), "--request-timeout", "90",
-         "--suppress-health-check", "all", "--report", "har", "--report-har-path", "har.json",
-         *options],
+        [schemathesis(), "run", DOCUMENT, "--url", f"http://{g.address}", "--checks", "all",
+         "--no-color", "--max-examples", str(EXAMPLES), "--seed", str(cases.seed()),
+         "--request-timeout", "90", "--suppress-health-check", "all", "--report", "har",
+         "--report-har-path", "har.json", *options],
         cwd=c.data, env=dict(os.environ, no_proxy="*"), capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
     entries = json.loads(Path(c.path("har.json")).read_text())["log"]["entries"]
     print(f"{len(entries)} requests")
     return {(e["request"]["method"], e["response"]["status"]) for e in entries}
+
+
+def objects_in(value):
+    if isinstance(value, dict):
+        yield value
+        value = list(value.values())
+    for item in value if isinstance(value, list) else []:
+        yield from objects_in(item)
+
+
+@case
+def integer_formats():
+    """every integer is declared as int64, because generators otherwise give it 32 bits"""
+    integers = [schema for schema in objects_in(json.loads(DOCUMENT.read_bytes()))
+                if schema.get("type") == "integer"]
+    assert integers and all(schema.get("format") == "int64" for schema in integers), integers
 
 
 @case
