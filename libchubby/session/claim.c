@@ -86,13 +86,12 @@ static void detach(struct session *s, struct call *c)
 
 /* Returns the request that ends the wait of a Claim. A claim whose id others may know is not
  * released, but the master learns that this caller will not collect a grant. */
-static struct request leave_of(const struct call *c)
+static struct request leave_of(const struct wire_claim *claim, bool id_is_private)
 {
-	const struct wire_claim *claim = &c->request.claim;
 	struct request r = {.kind = MESSAGE_UNCLAIM,
 			    .claim = {.path = claim->path, .id = claim->id, .realm = claim->realm}};
 
-	if (c->claim.id_is_private)
+	if (id_is_private)
 		return r;
 	r.kind = MESSAGE_EXTEND;
 	r.claim.life_ns = WIRE_CLAIM_LIFE_MIN_NS;
@@ -102,9 +101,20 @@ static struct request leave_of(const struct call *c)
 
 static void wait_leave(struct session *s, const struct call *c)
 {
-	const struct request r = leave_of(c);
+	const struct request r = leave_of(&c->request.claim, c->claim.id_is_private);
 
 	detach(s, call_new(s, &r, 0));
+}
+
+void session_claim_leave(struct session *s, int64_t now_ns, const struct wire_claim *claim)
+{
+	const struct request r = leave_of(claim, false);
+
+	session_tick(s, now_ns);
+	if (s->closing || (s->state != SESSION_SAFE && s->state != SESSION_JEOPARDY))
+		return;
+	detach(s, call_new(s, &r, 0));
+	calls_pump(s);
 }
 
 void claim_call_abandon(struct session *s, struct call *c, enum error e, const char *text)
@@ -112,7 +122,7 @@ void claim_call_abandon(struct session *s, struct call *c, enum error e, const c
 	const struct reply r = {.kind = MESSAGE_CLAIM, .error = e, .message = bytes_of_text(text)};
 
 	if (!c->claim.id_is_private || !c->claim.was_sent) {
-		if (c->claim.was_sent && !c->request.claim.try_only && !c->claim.is_one_step)
+		if (c->claim.was_sent && !c->request.claim.try_only)
 			wait_leave(s, c);
 		call_complete(s, c, &r);
 		return;
@@ -124,7 +134,7 @@ void claim_call_abandon(struct session *s, struct call *c, enum error e, const c
 		wait_leave(s, c);
 		c->claim.answer_is_stale = true;
 	}
-	c->request = leave_of(c);
+	c->request = leave_of(&c->request.claim, true);
 	c->claim.may_hold = false;
 	detach(s, c);
 }

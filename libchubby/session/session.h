@@ -213,6 +213,9 @@ void session_resume(struct session *s, int64_t now_ns);
  * a lock or a handle that the call gets is given back. Until then, calls for the lock of the
  * same handle wait. */
 void session_cancel(struct session *s, int64_t now_ns, uint64_t call);
+/* Tells the master in the background that the caller of a queued claim has stopped waiting between
+ * two steps. Cancelling an open CLAIM does the same. */
+void session_claim_leave(struct session *s, int64_t now_ns, const struct wire_claim *claim);
 /* Ends the calls with this handle number with CANCELLED, and undoes what they began where that
  * is possible. */
 void session_poison(struct session *s, int64_t now_ns, uint64_t handle_number);

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#define UNCOLLECTED_LIFE_NS (5 * NS_PER_S)
 /* A request gets 503 if no master has answered by the later of these two times. */
 #define TIMEOUT_NS (10 * NS_PER_S)
 #define TIMEOUT_AFTER_WAIT_NS (5 * NS_PER_S)
@@ -43,20 +42,22 @@ uint64_t http_call_send(const struct http_call *c, struct session *s, int64_t no
 		r.kind = MESSAGE_UNCLAIM;
 	} else if (c->request.method == HTTP_PATCH) {
 		r.kind = MESSAGE_EXTEND;
-	} else if (c->step == HTTP_STEP_LEAVE) {
-		/* No lock has this token, so this only ends the call that the master holds. */
-		r.kind = MESSAGE_EXTEND;
-		r.claim.fencing_token = INT64_MAX;
-	} else if (c->step == HTTP_STEP_WAIT) {
-		r.claim.wait_ns = time_later(c->wait_until_ns - now_ns, 0);
-		r.claim.life_ns = time_earlier(r.claim.life_ns, UNCOLLECTED_LIFE_NS);
+	} else if (c->is_queued) {
+		r.claim.wait_ns = time_later(c->wait_until_ns - now_ns, 1);
 	} else {
 		r.claim.try_only = !c->may_wait;
 	}
 	return session_call(s, now_ns,
 			    &(struct session_request){.request = &r,
 						      .deadline_ns = c->deadline_ns,
-						      .context = context});
+						      .context = context,
+						      .claim_is_one_step = true});
+}
+
+void http_call_abandon(const struct http_call *c, struct session *s, int64_t now_ns)
+{
+	if (c->is_queued)
+		session_claim_leave(s, now_ns, &c->request.claim);
 }
 
 static struct http_response refusal_of(const struct http_call *c, const struct reply *r)
@@ -99,47 +100,56 @@ static bool page_finish(struct http_call *c, const struct reply *r,
 	return true;
 }
 
-static bool claim_finish(struct http_call *c, const struct reply *r,
+/* The place in the queue is left to expire (H2). */
+static struct http_response still_busy(void)
+{
+	return http_response_error(
+		HTTP_CONFLICT, ERROR_BUSY,
+		"the lock is still busy: repeat the request now to keep your place in the queue");
+}
+
+static bool claim_finish(struct http_call *c, const struct reply *r, int64_t now_ns,
 			 struct http_response *ret_response)
 {
-	const bool is_granted = r->claim.grant.present;
-	const bool already_held = c->step == HTTP_STEP_FIRST && r->claim.already_held;
+	const bool was_queued = c->is_queued;
+	const bool already_held = !was_queued && r->claim.already_held;
 
-	if (c->step != HTTP_STEP_WAIT && !is_granted) {
-		c->step = HTTP_STEP_WAIT;
+	c->is_queued = !r->claim.grant.present;
+	if (r->claim.place != 0)
+		c->request.claim.place = r->claim.place;
+	/* Even the shortest wait has a second step, which tells the master when the wait ends. */
+	if (c->is_queued && (!was_queued || r->claim.is_next || now_ns < c->wait_until_ns))
 		return false;
-	}
-	if (c->step == HTTP_STEP_WAIT && is_granted &&
-	    c->request.claim.life_ns > UNCOLLECTED_LIFE_NS) {
-		c->step = HTTP_STEP_COLLECT;
-		return false;
-	}
-	/* After a timeout, the place in the queue is left to expire (H2). */
-	*ret_response = is_granted
-				? http_response_grant(r, &already_held)
-				: http_response_error(HTTP_CONFLICT, ERROR_BUSY,
-						      "the lock is still busy: repeat the request "
-						      "now to keep your place in the queue");
+	*ret_response = c->is_queued ? still_busy() : http_response_grant(r, &already_held);
 	return true;
 }
 
 static bool needs_parents(const struct http_call *c, const struct reply *r)
 {
-	return c->request.method == HTTP_PUT && c->step == HTTP_STEP_FIRST &&
-	       r->error == ERROR_NOT_FOUND;
+	return c->request.method == HTTP_PUT && !c->is_queued && r->error == ERROR_NOT_FOUND;
 }
 
-bool http_call_finish(struct http_call *c, const struct reply *r,
+bool http_call_finish(struct http_call *c, const struct reply *r, int64_t now_ns,
 		      struct http_response *ret_response)
 {
 	if (c->parents.count > 0 || needs_parents(c, r))
 		return http_parents_finish(&c->parents, &c->request, r, ret_response);
-	if (r->error != ERROR_OK)
+	/* The lock's node was deleted during the wait, and the next step creates it again. */
+	if (c->is_queued && r->error == ERROR_HANDLE_STALE) {
+		c->is_queued = false;
+		c->request.claim.place = 0;
+		return false;
+	}
+	/* A DELETE may have ended the claim long ago, so only the client may join the queue
+	 * again. */
+	if (c->is_queued && r->error == ERROR_LOCK_LOST)
+		*ret_response = still_busy();
+	else if (r->error != ERROR_OK)
 		*ret_response = refusal_of(c, r);
 	else if (c->request.method == HTTP_GET)
 		return page_finish(c, r, ret_response);
 	else if (c->request.method == HTTP_PUT)
-		return claim_finish(c, r, ret_response);
+		return claim_finish(c, r, now_ns, ret_response);
 	else if (c->request.method == HTTP_PATCH)
 		*ret_response = http_response_grant(r, NULL);
 	else
