@@ -86,7 +86,7 @@ static int wait_in_queue(struct claim_call *call, int64_t until_ns)
 	status = cell_connect_with(&connection, &cell);
 	if (status != 0)
 		return status;
-	wait.mode = options.shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE;
+	wait.mode = options.shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE_MODE;
 	if (until_ns != TIME_NEVER)
 		wait.wait_ms = time_later((until_ns - clock_now_ns()) / NS_PER_MS, 1);
 	code = chubby_claim(cell, call->cli->arguments[0], options.id, options.life_ms,
