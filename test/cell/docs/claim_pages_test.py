@@ -1,5 +1,6 @@
 """The examples of docs/claims.md and docs/http.md, with real curl and PHP, on `chubbyd dev`."""
 import contextlib
+import json
 import os
 import re
 import socket
@@ -146,6 +147,22 @@ def curl_and_php():
         first, second = map(int, re.findall(r"\d+", said))
         assert first < second, said
         home.output("chubby lock --try /ls/local/deploy -- true")
+
+
+@case
+def cancelled_script():
+    """the deployment script leaves the queue at once if only the shell is signalled"""
+    def waiters():
+        return json.loads(home.output("chubby who --json /ls/local/deploy"))["waiter_count"]
+
+    with Home() as home, home.dev():
+        (home.path / "deploy.sh").write_text(blocks("http.md", "sh")[0])
+        home.output("chubby claim /ls/local/deploy --for 1h --id other")
+        with subprocess.Popen(["sh", "-c", f"{home.enter}; exec sh deploy.sh"],
+                              env=ENV | {"RUN": "1"}) as job:
+            cells.wait_for("the script to wait", waiters)
+            job.terminate()
+            assert job.wait(cases.HANG_S) == 1 and waiters() == 0
 
 
 @case
