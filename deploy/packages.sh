@@ -45,6 +45,9 @@ PACKAGES_CROSS=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user-static)
 # Looks at the status page, and tests alert rules. To be installed unstarted: one is a server.
 # shellcheck disable=SC2034
 PACKAGES_MONITORING=(chromium prometheus)
+# The proxies that the HTTP gateway is tested behind. To be installed unstarted.
+# shellcheck disable=SC2034
+PACKAGES_PROXIES=(nginx haproxy)
 # The storage that the fences are tested with, and its drivers. To be installed unstarted: the tests
 # start servers of their own.
 # shellcheck disable=SC2034

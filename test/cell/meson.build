@@ -283,6 +283,9 @@ cell_tests = [
 # Claims under faults and at scale. ../conformance/meson.build has the tests that need its drivers.
 cell_tests += [
   ['claim_life',       'cell',    400, 'holder'],
+  ['claim_waiting',    'cell',    400, ''],
+  ['claim_waiting-long', 'soak',  600, '', 'claim_waiting'],
+  ['http_proxies',     'cell',    300, ''],
   ['claim_crowd',      'cell',    400, 'holder claim_crowd'],
   ['claim_crowd-long', 'nightly', 900, 'holder claim_crowd',
     'claim_crowd ephemeral_expiry shared_expiry'],

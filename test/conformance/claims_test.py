@@ -7,7 +7,7 @@ import time
 from lib import cases
 from lib import cell as cells
 from lib.cases import case, long_case
-from scene import ANSWER_S, OUTCOMES, PATH
+from scene import ANSWER_S, OUTCOMES, PATH, never
 from suite import CLIENT, LONGEST_S, SHORT_S, SOURCE, playing
 
 HOUR_MS = 3_600_000
@@ -109,11 +109,57 @@ def check_lost_answers(s, d):
     assert s.tokens() == tokens
 
 
+def check_late_copies(s, d):
+    late = s.relays[1].delay(b"run-41")
+    ask(d, "release", "run-41")
+    token = grant(d, "claim", "run-41", HOUR_MS, 0)
+    late.deliver(ANSWER_S)
+    never(grant(d, "extend", "run-41", HOUR_MS, 0) != token, "a late release ended a claim")
+    assert ask(d, "release", "run-41") == "released true"
+    late = s.relays[1].delay(b"run-42")
+    grant(d, "claim", "run-42", HOUR_MS, 0)
+    assert ask(d, "release", "run-42") == "released true"
+    late.deliver(ANSWER_S)
+    never(ask(d, "release", "run-42") != "released false", "a released claim returned")
+
+
+def check_release_between_requests(s, d):
+    """The first request joins the queue, and the second is lost, and repeated after the release."""
+    rival = s.rival()
+    late = s.relays[1].delay(b"run-43", skip=1)
+    d.send("claim", "released", PATH, "run-43", HOUR_MS, -1)
+    cells.wait_for("the second request", lambda: late.data)
+    s.wait_waiters(1)
+    s.tool("release", PATH, "--id", "run-43")
+    rival.end()
+    s.mend()
+    d.expect("released", "failed")
+    s.wait_free()
+
+
+def check_passing_over(s, d):
+    rival = s.rival()
+    assert ask(d, "claim", "timed-out", HOUR_MS, 50) == "busy"
+    d.send("claim", "gone", PATH, "cancelled", HOUR_MS, -1)
+    s.wait_waiters(2)
+    d.send("cancel", "gone")
+    d.expect("gone", "failed")
+    rival.end()
+    began = time.monotonic()
+    grant(d, "claim", "next", HOUR_MS, -1)
+    cases.within(1, time.monotonic() - began, "passing two waiters")
+    cases.assert_if_in_time(s.who()["waiter_count"] == 2, time.monotonic() - began, 3,
+                            "the waiters have lost their places")
+    for each in "timed-out", "cancelled", "next":
+        ask(d, "release", each)
+
+
 @case
 def calls(command):
     """the three calls are idempotent; only an id that the caller never learned is cleaned up"""
     with playing(command, LONGEST_S) as (s, d):  # The checks share a driver, since JVMs are costly.
-        for check in check_hold, check_options, check_waits, check_lost_answers:
+        for check in (check_hold, check_options, check_waits, check_late_copies,
+                      check_release_between_requests, check_passing_over, check_lost_answers):
             check(s, d)
         tokens = grant(d, "claim", "-", HOUR_MS, 0, path=PATH + "-kept")
         d.end()

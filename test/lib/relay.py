@@ -48,6 +48,30 @@ class Link:
         return sent_at + self.delay_s
 
 
+class LateRequest:
+    """Plaintext that a relay keeps back, as a kernel does that must retransmit it. The client's end
+    of that connection carries nothing more."""
+
+    def __init__(self, marker, skip):
+        self.marker, self.skip = marker, skip
+        self.server = self.data = None
+        self.was_delivered, self.answered = False, threading.Event()
+
+    def takes(self, server, data):
+        if self.server is None and self.marker in data:
+            self.skip -= 1
+            if self.skip < 0:
+                self.server, self.data = server, data
+        return server is self.server
+
+    def deliver(self, timeout_s):
+        """Returns when the server has answered."""
+        assert self.server, "no request was kept back"
+        self.was_delivered = True
+        self.server.sendall(self.data)
+        assert self.answered.wait(timeout_s), "the late request got no answer"
+
+
 class Relay:
     """Listens on 127.0.0.1:port and carries bytes to and from 127.0.0.1:to, each way `delay_s`
     late. The kernel has greeted the client before we hear of it: with `greets` that costs the time
@@ -74,6 +98,7 @@ class Relay:
         self.open = threading.Event()  # while it is clear, bytes wait, and connections hang
         self.open.set()
         self.generation = 0
+        self.late = []
         self.accepted = 0
         self.listener = socket.create_server((host, port))
         if links:  # With the huge segments of loopback, a small receive buffer stalls TCP.
@@ -93,6 +118,11 @@ class Relay:
     def forget(self):
         """Connections that are open now carry nothing any more; nobody is told."""
         self.generation += 1
+
+    def delay(self, marker, skip=0):
+        """Keeps back the next request that contains these bytes, after `skip` such requests."""
+        self.late.append(LateRequest(marker, skip))
+        return self.late[-1]
 
     def mend(self):
         """Breaks the connections that are open now, with what waits in them. New ones work."""
@@ -161,6 +191,11 @@ class Relay:
                 data = a.recv(link.read_size())
             except OSError:
                 data = b""
+            for late in self.late:
+                if a is late.server and late.was_delivered:
+                    late.answered.set()
+            if there and any(late.takes(b, data) for late in self.late):
+                return
             while link.blocks(len(data)):
                 if self.closed.wait(0.05):
                     break

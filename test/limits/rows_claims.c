@@ -89,6 +89,39 @@ static void crowd_of_claims_granted(struct host *h)
 	CHECK(cell_claim_count(h->cell) == count - h->tally.requests[MESSAGE_UNCLAIM]);
 }
 
+/* Returning claims are found behind a crowd of absent ones, and one after another fails to collect
+ * its grant. */
+static void crowd_of_claims_passed_over(struct host *h)
+{
+	const uint32_t count = sized(h, CLAIMS_MAX - 1);
+	const struct lock *l;
+	struct bytes path;
+
+	host_serve(h);
+	path = new_path(h, PATH_LONG);
+	for (uint32_t i = 0; i < count; i++)
+		put_claim(h, path, i, LOCK_EXCLUSIVE, CLAIM_LIFE_MAX_MS);
+	l = cell_node_at(h->cell, path)->lock;
+	for (uint32_t i = 0; i < l->waiter_count; i++) {
+		const uint64_t claim = l->waiters[i].session.n;
+
+		host_put(h, (struct entry){.kind = ENTRY_CLAIM_CLOCK,
+					   .guard_epoch = cell_meta(h->cell)->epoch,
+					   .claim = {.absent = &claim, .absent_count = 1}});
+	}
+	path = full_path(path);
+	host_measure(h);
+	send_claim_call(h, MESSAGE_UNCLAIM, path, 0);
+	for (uint32_t i = 0; i <= SLOT_ENTRIES; i++)
+		send_claim_call(h, MESSAGE_CLAIM, path, count - 1 - i);
+	send_claim_call(h, MESSAGE_UNCLAIM, path, count - 1);
+	host_settle(h);
+	CHECK(l->holder_count == 1);
+	for (int i = 0; i < 8; i++)
+		host_pass(h, NS_PER_S);
+	CHECK(l->holder_count == 0 && l->absent_count == count - 2);
+}
+
 /* All claims of a full cell expire together, each on a lock of its own. */
 static void claims_expire(struct host *h)
 {
@@ -105,6 +138,7 @@ const struct limit_row claim_rows[] = {
 	ROW(deep_nodes_claimed, .methods = {MESSAGE_CLAIM, MESSAGE_EXTEND, MESSAGE_UNCLAIM},
 	    .entries = {ENTRY_CLAIM, ENTRY_EXTEND, ENTRY_UNCLAIM}, .kept_mib = 4, .divisor = 2),
 	ROW(crowd_of_claims_granted, .methods = {MESSAGE_UNCLAIM}, .kept_mib = 20, .divisor = 30),
+	ROW(crowd_of_claims_passed_over, .methods = {MESSAGE_CLAIM}, .kept_mib = 20, .divisor = 30),
 	ROW(claims_expire, .entries = {ENTRY_CLAIM_CLOCK}, .kept_mib = 8, .divisor = 40),
 	{0},
 };

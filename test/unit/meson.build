@@ -32,6 +32,9 @@ foreach layer, parts : {
     include_directories: include_directories(layer), dependencies: parts[1])}
 endforeach
 
+claims_world_dep = declare_dependency(sources: 'claims/claims_world.c',
+  dependencies: fixtures['master'])
+
 # The engine's tests have the simulator's hosts, and their fixture stands between these and engine.
 engine_wrapped = []
 foreach name : ['engine_answers', 'engine_load', 'engine_new', 'engine_output', 'engine_start',
@@ -153,7 +156,9 @@ unit_tests = {
     'cell_znodes': [cell_dep],
   },
   'claims': {
-    'master_claims': [master_dep, fixtures['master']],
+    'master_claims': [master_dep, claims_world_dep],
+    'master_absence': [master_dep, claims_world_dep],
+    'master_stamps': [master_dep, claims_world_dep],
     'cell_claims': [cell_dep, fixtures['cell']],
   },
   'master': {

@@ -29,7 +29,7 @@ struct run {
 	uint64_t next_number;
 	uint64_t open_locks, reaping_closes;
 	enum error seen[64]; /* which errors came at all */
-	uint64_t pruned[3];
+	uint64_t pruned[3], absent[2];
 	uint64_t counts[ENTRY_KIND_END];
 };
 
@@ -319,6 +319,11 @@ static void fill_claim_entry(struct run *r, struct entry *e)
 	change->creates = sometimes(r, 80);
 	change->ephemeral = change->reaps = sometimes(r, 70);
 	change->expire_count = (uint32_t)below(r, 5);
+	if (e->kind != ENTRY_CLAIM_CLOCK || sometimes(r, 50))
+		return;
+	change->absent = r->absent;
+	r->absent[change->absent_count++] = s != NULL ? s->id.n : 0;
+	r->absent[change->absent_count++] = any_session(r).n;
 }
 
 /* ---- the entries of gateways --------------------------------------------------------------- */
@@ -637,7 +642,8 @@ static uint64_t fingerprint(const struct row *row)
 		for (uint32_t i = 0; i < row->lock->holder_count; i++)
 			h = mix(mix(h, row->lock->holders[i].grant.revision.n), i);
 		for (uint32_t i = 0; i < row->lock->waiter_count; i++)
-			h = mix(h, row->lock->waiters[i].ticket.n);
+			h = mix(h, row->lock->waiters[i].ticket.n * 2 +
+					   row->lock->waiters[i].is_absent);
 	} else if (row->kind == ROW_PAGE) {
 		h = mix(h, bytes_hash(row->page->holds));
 	} else {

@@ -1,78 +1,7 @@
 /* The master's handling of claims: their clock, held calls, expiry, rights and audit records. */
-#include "access_world.h"
+#include "claims_world.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-
-#include "master/claims/claims.h"
-
-#define PATH "/ls/local/lock"
-#define USER "spiffe://local/client/user"
-#define OTHER "spiffe://local/client/other"
-#define LIFE_NS (30 * NS_PER_S)
-#define STEP_NS (10 * NS_PER_MS)
-
-static int set_up(void **state)
-{
-	struct world *w = *state = mem_zalloc(sizeof(*w));
-
-	access_world(w);
-	cell_raise_format(w->cell, CELL_FORMAT);
-	world_pass(w, 2 * MASTER_LEASE_DEFAULT_NS); /* The fixture's own sessions expire. */
-	return 0;
-}
-
-static int tear_down(void **state)
-{
-	struct world *w = *state;
-
-	assert_null(cell_invariants(w->cell));
-	world_free(w);
-	free(w);
-	return 0;
-}
-
-static struct request request_of(enum message_kind kind, const char *id)
-{
-	return (struct request){.kind = kind,
-				.principal = bytes_of_text(USER),
-				.claim = {.path = bytes_of_text(PATH),
-					  .id = bytes_of_text(id),
-					  .life_ns = LIFE_NS,
-					  .wait_ns = LIFE_NS}};
-}
-
-static struct call_id start(struct world *w, enum message_kind kind, const char *id)
-{
-	struct request r = request_of(kind, id);
-
-	return world_send(w, 1, &r);
-}
-
-static const struct reply *expect(struct world *w, struct call_id call, enum error error)
-{
-	const struct answer *a = world_answer(w, call);
-
-	assert_non_null(a);
-	assert_int_equal(a->reply.error, error);
-	return &a->reply;
-}
-
-static const struct reply *done(struct world *w, enum message_kind kind, const char *id)
-{
-	return expect(w, start(w, kind, id), ERROR_OK);
-}
-
-/* Ticks only when the master asks for it, as a replica does. */
-static void run_for(struct world *w, int64_t ns)
-{
-	const int64_t end_ns = w->at.now_ns + ns;
-	int64_t next_ns;
-
-	while ((next_ns = master_next_tick(w->master, &w->at)) <= end_ns)
-		world_pass(w, time_later(next_ns - w->at.now_ns, 0));
-	w->at.now_ns = end_ns;
-}
 
 static void expect_end_after(struct world *w, int64_t ns, int64_t slack_ns)
 {
@@ -469,7 +398,7 @@ static void the_audit_log_omits_ids_and_repeated_waits(void **state)
 				  "Unclaim() Acquire(exclusive, after a wait) ");
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+#define TEST_FORMAT_8(f) cmocka_unit_test_setup_teardown(f, set_up_without_absence, tear_down)
 
 int main(void)
 {
@@ -482,9 +411,9 @@ int main(void)
 		TEST(entries_that_the_log_refuses_are_repeated),
 		TEST(a_waiter_keeps_its_place_and_collects_by_repeating),
 		TEST(an_abandoned_call_does_not_get_a_full_life),
-		TEST(abandoned_waiters_do_not_block_a_lock_in_turn),
-		TEST(a_holder_that_returns_is_not_skipped),
-		TEST(a_waiter_that_returns_is_not_skipped),
+		TEST_FORMAT_8(abandoned_waiters_do_not_block_a_lock_in_turn),
+		TEST_FORMAT_8(a_holder_that_returns_is_not_skipped),
+		TEST_FORMAT_8(a_waiter_that_returns_is_not_skipped),
 		TEST(a_refused_extension_ends_the_held_call_but_not_the_wait),
 		TEST(held_calls_are_limited_and_always_end),
 		TEST(bad_requests_are_refused),

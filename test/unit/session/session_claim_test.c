@@ -125,7 +125,63 @@ static void unanswered_claim_is_not_released(void **state)
 	claim(s, 0, START + 100 * MS, false);
 	at(&s->c, 100 * MS);
 	assert_int_equal(done(&s->c, s)->reply.error, ERROR_OUTCOME_UNKNOWN);
-	assert_null(s->c.s->calls);
+	assert_null(sent(&s->c, MESSAGE_UNCLAIM));
+	assert_int_equal(sent(&s->c, MESSAGE_EXTEND)->request.claim.fencing_token,
+			 WIRE_CLAIM_LEAVE_TOKEN);
+}
+
+static void a_stale_stamp_costs_only_a_round_trip(void **state)
+{
+	struct scene *s = *state;
+	struct reply stale = {.error = ERROR_UNAVAILABLE};
+
+	claim(s, TIME_NEVER, TIME_NEVER, false);
+	stale.stamp = sent(&s->c, MESSAGE_CLAIM)->request.claim.stamp;
+	assert_true(stale.stamp.present && stale.stamp.epoch.n != 0);
+	stale.stamp.count = 7;
+	message(&s->c, s->l.link, s->call, &stale);
+	assert_int_equal(sent(&s->c, MESSAGE_CLAIM)->request.claim.stamp.count, 7);
+	answer(s, true);
+	assert_true(done(&s->c, s)->reply.claim.already_held);
+}
+
+static void a_continued_wait_names_its_place_until_that_expires(void **state)
+{
+	struct scene *s = *state;
+
+	claim(s, TIME_NEVER, TIME_NEVER, false);
+	message(&s->c, s->l.link, s->call,
+		&(struct reply){.kind = MESSAGE_CLAIM, .claim.place = 9});
+	assert_int_equal(sent(&s->c, MESSAGE_CLAIM)->request.claim.place, 9);
+	refuse(&s->c, s->l.link, s->call, MESSAGE_NONE, ERROR_LOCK_LOST);
+	assert_int_equal(sent(&s->c, MESSAGE_CLAIM)->request.claim.place, 0);
+}
+
+static void a_grant_is_collected_after_the_end_of_the_wait(void **state)
+{
+	struct scene *s = *state;
+
+	claim(s, 100 * MS, TIME_NEVER, false);
+	answer(s, false);
+	at(&s->c, 110 * MS);
+	message(&s->c, s->l.link, s->call,
+		&(struct reply){.kind = MESSAGE_CLAIM, .claim.is_next = true});
+	assert_null(done(&s->c, s));
+	answer(s, true);
+	assert_true(done(&s->c, s)->reply.claim.grant.present);
+}
+
+static void closing_repeats_a_background_release_without_a_stamp(void **state)
+{
+	struct scene *s = *state;
+
+	claim(s, TIME_NEVER, TIME_NEVER, true);
+	session_cancel(s->c.s, s->c.now, s->call);
+	look(&s->c);
+	assert_true(sent(&s->c, MESSAGE_UNCLAIM)->request.claim.stamp.present);
+	session_close(s->c.s, s->c.now, TIME_NEVER);
+	look(&s->c);
+	assert_false(sent(&s->c, MESSAGE_UNCLAIM)->request.claim.stamp.present);
 }
 
 static void private_claim_is_released_after_a_late_grant(void **state)
@@ -192,6 +248,10 @@ int main(void)
 		TEST(notices_a_silent_master),
 		TEST(unanswered_claim_is_not_released),
 		TEST(private_claim_is_released_after_a_late_grant),
+		TEST(a_stale_stamp_costs_only_a_round_trip),
+		TEST(a_continued_wait_names_its_place_until_that_expires),
+		TEST(a_grant_is_collected_after_the_end_of_the_wait),
+		TEST(closing_repeats_a_background_release_without_a_stamp),
 		TEST(extension_passes_a_backlog),
 	};
 

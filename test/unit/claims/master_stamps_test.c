@@ -1,0 +1,102 @@
+/* The master refuses a request about a claim unless its stamp or stream shows that it is not
+ * late. */
+#include "claims_world.h"
+
+#include <stdio.h>
+
+static const struct reply *stamped(struct world *w, uint64_t stream, enum message_kind kind,
+				   const char *id, struct wire_stamp stamp)
+{
+	struct request r = request_of(kind, id);
+
+	r.claim.try_only = true;
+	r.claim.stamp = stamp;
+	r.claim.stamp.present = true;
+	return world_call(w, stream, &r);
+}
+
+/* Returns the new stamp. */
+static struct wire_stamp expect_stale(struct world *w, uint64_t stream, enum message_kind kind,
+				      const char *id, struct wire_stamp stamp)
+{
+	const uint64_t before = cell_meta(w->cell)->revision.n;
+	const struct reply *r = stamped(w, stream, kind, id, stamp);
+
+	assert_int_equal(r->error, ERROR_UNAVAILABLE);
+	assert_true(r->stamp.present);
+	assert_int_equal(cell_meta(w->cell)->revision.n, before);
+	return r->stamp;
+}
+
+static struct wire_stamp current(struct world *w)
+{
+	return expect_stale(w, 0, MESSAGE_CLAIM, "any", (struct wire_stamp){0});
+}
+
+static void a_stamp_serves_one_connection(void **state)
+{
+	struct world *w = *state;
+	const struct wire_stamp first = current(w);
+	struct wire_stamp next;
+
+	assert_true(stamped(w, 2, MESSAGE_CLAIM, "a", first)->claim.grant.present);
+	expect_stale(w, 1, MESSAGE_UNCLAIM, "a", first);
+	expect_stale(w, 0, MESSAGE_EXTEND, "a", first);
+	assert_true(stamped(w, 2, MESSAGE_UNCLAIM, "a", first)->unclaim.released);
+	next = expect_stale(w, 1, MESSAGE_CLAIM, "a", first);
+	assert_true(stamped(w, 0, MESSAGE_CLAIM, "b", first)->claim.grant.present);
+	assert_true(stamped(w, 0, MESSAGE_UNCLAIM, "b", current(w))->unclaim.released);
+	assert_true(stamped(w, 1, MESSAGE_CLAIM, "a", next)->claim.grant.present);
+}
+
+static void a_request_without_a_stamp_counts_before_it_is_applied(void **state)
+{
+	struct world *w = *state;
+	const struct wire_stamp before = current(w);
+
+	w->hold = true;
+	start(w, MESSAGE_UNCLAIM, "a");
+	expect_stale(w, 2, MESSAGE_CLAIM, "a", before);
+}
+
+static void a_failover_voids_all_stamps(void **state)
+{
+	struct world *w = *state;
+	const struct wire_stamp before = stamped(w, 1, MESSAGE_CLAIM, "a", current(w))->stamp;
+
+	world_fail_over(w);
+	done(w, MESSAGE_UNCLAIM, "b");
+	expect_stale(w, 1, MESSAGE_UNCLAIM, "a", before);
+}
+
+static void a_forgotten_claim_stays_protected(void **state)
+{
+	struct claim_change claim = {.id = bytes_of_text("a")}, other = {0};
+	struct claim_stamps s = {0};
+	struct wire_stamp before;
+	char id[16];
+
+	claim_stamps_reset(&s, (struct epoch){1});
+	before = claim_stamp_now(&s);
+	claim_stamps_note(&s, &claim, (struct stream_id){2});
+	for (uint32_t i = 0; i < 10 * CLAIM_STAMP_SETS * CLAIM_STAMP_WAYS; i++) {
+		snprintf(id, sizeof(id), "%u", i);
+		other.id = bytes_of_text(id);
+		claim_stamps_note(&s, &other, (struct stream_id){1});
+		assert_false(claim_stamp_is_current(&s, &claim, (struct stream_id){1}, before));
+	}
+	assert_true(claim_stamp_is_current(&s, &claim, (struct stream_id){1}, claim_stamp_now(&s)));
+	claim_stamps_reset(&s, (struct epoch){0});
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_stamp_serves_one_connection),
+		TEST(a_request_without_a_stamp_counts_before_it_is_applied),
+		TEST(a_failover_voids_all_stamps),
+		cmocka_unit_test(a_forgotten_claim_stays_protected),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
