@@ -10,8 +10,10 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "api/claim.h"
 #include "api/owner.h"
 #include "base/clock.h"
+#include "support/error_report.h"
 
 #define COMMAND "chubby claim" /* for listings, which must not show the id */
 /* However short the wait for the lock is, the master gets this time to grant a free lock. */
@@ -70,11 +72,43 @@ static int report(const struct claim_call *call, struct chubby_claim *claim)
 	return status;
 }
 
-/* Lets the library wait in the lock's queue. */
+/* Lets the library wait in the lock's queue. Every kind of outage is UNAVAILABLE, because the
+ * command is idempotent. */
+static enum chubby_code wait_once(struct claim_call *call, struct chubby *cell, int64_t until_ns,
+				  struct chubby_claim **ret_claim)
+{
+	struct chubby_acquire_options wait = chubby_acquire_options_default();
+	struct chubby_call *started;
+	enum chubby_code code;
+	bool is_busy;
+
+	wait.mode = options.shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE_MODE;
+	if (until_ns != TIME_NEVER)
+		wait.wait_ms = time_later((until_ns - clock_now_ns()) / NS_PER_MS, 1);
+	code = chubby_claim_start(cell, call->cli->arguments[0], options.id, options.life_ms,
+				  options.owner, options.ephemeral ? CHUBBY_EPHEMERAL : 0, &wait,
+				  NULL, NULL, &started, &call->error);
+	if (code != CHUBBY_OK)
+		return code;
+	(void)chubby_call_wait(started, -1);
+	is_busy = claim_was_answered(started);
+	code = chubby_claim_finish(started, ret_claim, &call->error);
+	if (code == CHUBBY_DEADLINE_EXCEEDED && is_busy)
+		return error_report(&call->error, code,
+				    "claim %.100s: the lock was not granted in time",
+				    call->cli->arguments[0]);
+	if (code == CHUBBY_DEADLINE_EXCEEDED || code == CHUBBY_OUTCOME_UNKNOWN)
+		return error_report(
+			&call->error, CHUBBY_UNAVAILABLE,
+			"claim %.100s: no master answered in time; the lock may have been granted, so retry or release it",
+			call->cli->arguments[0]);
+	return code;
+}
+
+/* Without a time limit, the wait outlasts an outage only for the session's grace period. */
 static int wait_in_queue(struct claim_call *call, int64_t until_ns)
 {
 	struct chubby_options connection = cell_options(call->cli);
-	struct chubby_acquire_options wait = chubby_acquire_options_default();
 	struct chubby_claim *claim = NULL;
 	struct chubby *cell = NULL;
 	enum chubby_code code;
@@ -86,15 +120,10 @@ static int wait_in_queue(struct claim_call *call, int64_t until_ns)
 	status = cell_connect_with(&connection, &cell);
 	if (status != 0)
 		return status;
-	wait.mode = options.shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE_MODE;
-	if (until_ns != TIME_NEVER)
-		wait.wait_ms = time_later((until_ns - clock_now_ns()) / NS_PER_MS, 1);
-	code = chubby_claim(cell, call->cli->arguments[0], options.id, options.life_ms,
-			    options.owner, options.ephemeral ? CHUBBY_EPHEMERAL : 0, &wait, &claim,
-			    &call->error);
-	/* The command is idempotent, so an unknown outcome is an ordinary outage. */
-	if (code == CHUBBY_OUTCOME_UNKNOWN)
-		call->error.code = CHUBBY_UNAVAILABLE;
+	do
+		code = wait_once(call, cell, until_ns, &claim);
+	while (code == CHUBBY_UNAVAILABLE && until_ns != TIME_NEVER && clock_now_ns() < until_ns &&
+	       !chubby_session_is_expired(cell));
 	status = code == CHUBBY_OK
 			 ? report(call, claim)
 			 : failure_at(&call->error, call->cli->arguments[0], CHUBBY_CREATE);

@@ -233,6 +233,11 @@ enum chubby_code chubby_claim_start(struct chubby *cell, const char *path, const
 	return claim_start(cell, &w, form_callback(done, context, ret_call), ret_error);
 }
 
+bool claim_was_answered(const struct chubby_call *call)
+{
+	return call->error == ERROR_OK;
+}
+
 enum chubby_code chubby_claim_finish(struct chubby_call *call, struct chubby_claim **ret_claim,
 				     struct chubby_error *ret_error)
 {

@@ -12,5 +12,8 @@ MUST_USE enum chubby_code claim_name_check(const char *verb, const char *path, c
 MUST_USE enum chubby_code claim_of_reply(const struct wire_claim *asked, const struct reply *r,
 					 int64_t until_ns, struct chubby_claim **ret_claim,
 					 struct chubby_error *ret_error);
+/* Returns whether a finished Claim got the master's answer. That tells a busy lock from an outage
+ * at the end of a wait. */
+bool claim_was_answered(const struct chubby_call *call);
 
 #endif

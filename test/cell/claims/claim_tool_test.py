@@ -3,6 +3,7 @@ import json
 import os
 import re
 import subprocess
+import time
 
 from lib import cases
 from lib import cell as cells
@@ -23,8 +24,8 @@ def release(c, name, path=PATH):
     return ask(c, "release", path, "--id", "secret-" + name)["released"]
 
 
-def queued(c, name):
-    p = subprocess.Popen([cells.CHUBBY, *claim(name, "--owner", name)], env=c.env, text=True,
+def queued(c, name, *more):
+    p = subprocess.Popen([cells.CHUBBY, *claim(name, "--owner", name, *more)], env=c.env, text=True,
                          stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     cells.wait_for("the claim to wait",
                    lambda: name in [w["owner"] for w in ask(c, "who", PATH)["waiters"]])
@@ -113,6 +114,20 @@ def failover():
         c.fail_over()
         release(c, "a")
         assert token_of(waiter) > token, cases.violated("the token did not grow")
+
+
+@case
+def outage():
+    """a wait that ends during an outage does not report a busy lock"""
+    with cells.Cell(replicas=1, by_hand=True) as c:
+        c.chubby(*claim("a"))
+        began = time.monotonic()
+        waiter = queued(c, "b", "--timeout", "4s")
+        c.kill(1)
+        took_s = time.monotonic() - began
+        _, err = waiter.communicate(timeout=cases.HANG_S)
+        cases.assert_if_in_time(waiter.returncode == 69 and "no master" in err, took_s, 4, err)
+        c.start(1)
 
 
 @long_case
