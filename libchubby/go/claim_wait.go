@@ -29,6 +29,7 @@ type claimWait struct {
 
 	sendings  int
 	sent      time.Duration // when the last request was sent, by clock.Now
+	roundTrip time.Duration // of the request that joined the queue
 	wasQueued bool
 	place     uint64 // marks a request as continuing the wait, so that it cannot undo a release
 	isNext    bool   // the next request collects the grant
@@ -88,6 +89,9 @@ func (w *claimWait) await(ctx context.Context, s *session) (*Claim, error) {
 			return claim, nil
 		case w.try || !w.isNext && !w.end.IsZero() && !time.Now().Before(w.end):
 			return nil, ErrBusy
+		case w.isOver && isNear(ctx, w.roundTrip):
+			<-ctx.Done()
+			return nil, ended(ctx)
 		default:
 			w.wasQueued, w.place = true, cmp.Or(reply.GetPlace(), w.place)
 		}
@@ -102,8 +106,9 @@ func (w *claimWait) ask(ctx context.Context, s *session) (*pb.ClaimReply, error)
 	if w.wasQueued {
 		how = held
 	}
-	// If the caller gave up now, its ID would hold the lock for the whole time to live.
-	if w.isNext && w.claimID != nil && ctx.Err() == nil {
+	// The first waiter is usually close to its deadline. If it gave up now, nobody would use the
+	// lock, and a chosen ID would even hold it for the whole time to live.
+	if w.isNext && ctx.Err() == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = outlasting(ctx, collectTimeout)
 		defer cancel()
@@ -111,7 +116,7 @@ func (w *claimWait) ask(ctx context.Context, s *session) (*pb.ClaimReply, error)
 	var waitMs uint32
 	a, sendings, err := s.callAboutClaim(ctx, how,
 		func(h *pb.Header, stamp *pb.Stamp) *pb.ClientEnvelope {
-			waitMs, w.sent = w.waitMs(), clock.Now()
+			waitMs, w.sent = w.waitMs(ctx), clock.Now()
 			return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Claim{Claim: &pb.ClaimRequest{
 				Header: h, Stamp: stamp, Path: w.path, Id: w.id, Place: w.place,
 				LifeMs: ceilMs(w.ttl), Mode: w.mode(), TryOnly: w.try, WaitMs: waitMs,
@@ -119,9 +124,18 @@ func (w *claimWait) ask(ctx context.Context, s *session) (*pb.ClaimReply, error)
 				Host: s.process.host, Pid: s.process.pid, Command: s.process.command}}}
 		})
 	w.sendings += sendings
+	if !w.wasQueued {
+		w.roundTrip = clock.Now() - w.sent
+	}
 	w.isNext = a.GetClaim().GetIsNext()
 	w.isOver = err == nil && !w.isNext && waitMs > 0 && millis(waitMs) < maxClaimWait
 	return a.GetClaim(), err
+}
+
+// isNear reports whether the context's deadline is at most that far away.
+func isNear(ctx context.Context, within time.Duration) bool {
+	deadline, ok := ctx.Deadline()
+	return ok && time.Until(deadline) <= within
 }
 
 // outlasting returns a context that ends the given time after its parent, with the same cause.
@@ -133,13 +147,18 @@ func outlasting(parent context.Context, by time.Duration) (context.Context, cont
 	return ctx, func() { stop(); cancel(nil) }
 }
 
-func (w *claimWait) waitMs() uint32 {
+func (w *claimWait) waitMs(ctx context.Context) uint32 {
 	if !w.wasQueued {
 		return 0
 	}
 	wait := maxClaimWait
 	if !w.end.IsZero() {
 		wait = min(wait, time.Until(w.end))
+	}
+	// The answer must arrive before the deadline, because it may announce the grant.
+	if deadline, ok := ctx.Deadline(); ok {
+		left := time.Until(deadline)
+		wait = min(wait, left-min(w.roundTrip, left/2))
 	}
 	return max(ceilMs(wait), 1)
 }

@@ -121,20 +121,19 @@ void claim_call_abandon(struct session *s, struct call *c, enum error e, const c
 {
 	const struct reply r = {.kind = MESSAGE_CLAIM, .error = e, .message = bytes_of_text(text)};
 
-	if (!c->claim.id_is_private || !c->claim.was_sent) {
-		if (c->claim.was_sent && !c->request.claim.try_only)
-			wait_leave(s, c);
+	if (!c->claim.was_sent) {
 		call_complete(s, c, &r);
 		return;
 	}
 	caller_told(s, c, &r);
-	/* One Unclaim ends the wait at once. It can overtake a Claim that is waiting for caches, so
-	 * a second one follows the answer to the Claim. */
+	/* One request ends the wait at once. It can overtake a Claim that is waiting for caches,
+	 * and it cannot undo a grant for an id that others may know. So a second one may follow the
+	 * answer. */
 	if (c->state == CALL_SENT || c->state == CALL_HELD) {
 		wait_leave(s, c);
 		c->claim.answer_is_stale = true;
 	}
-	c->request = leave_of(&c->request.claim, true);
+	c->request = leave_of(&c->request.claim, c->claim.id_is_private);
 	c->claim.may_hold = false;
 	detach(s, c);
 }
@@ -205,14 +204,29 @@ bool claim_call_stamped(struct session *s, struct call *c, const struct reply *r
 	return true;
 }
 
+/* Takes the answer to a Claim whose caller has gone, and whose id others may know. */
+static void unheard(struct session *s, struct call *c, const struct reply *r)
+{
+	if (r->error != ERROR_OK || !r->claim.grant.present || r->claim.already_held ||
+	    !r->stamp.present) {
+		call_free(s, c);
+		return;
+	}
+	c->request.claim.undoes = r->stamp;
+	call_queue(s, c, s->now_ns);
+}
+
 void claim_call_answered(struct session *s, struct call *c, const struct reply *r)
 {
 	const enum message_kind kind = c->request.kind;
 	const bool lost_place = kind == MESSAGE_CLAIM && !c->claim.is_one_step &&
 				(r->error == ERROR_HANDLE_STALE || r->error == ERROR_LOCK_LOST);
 
-	/* A Claim joins the queue again if its place has expired, or its node was deleted. */
-	if (c->claim.answer_is_stale || lost_place) {
+	if (c->claim.answer_is_stale && !c->claim.id_is_private) {
+		unheard(s, c, r);
+	} else if (c->claim.answer_is_stale || lost_place) {
+		/* A Claim joins the queue again if its place has expired, or its node was
+		 * deleted. */
 		c->request.claim.place = 0;
 		call_queue(s, c, s->now_ns);
 	} else if (r->error == ERROR_OK && r->kind != kind) {

@@ -51,7 +51,7 @@ struct claim_progress {
 	bool is_one_step;     /* see struct session_request */
 	bool may_hold;        /* the last attempt was answered with a place in the queue */
 	bool id_is_private;   /* see struct session_request */
-	bool answer_is_stale; /* the call became an Unclaim after its latest attempt was sent */
+	bool answer_is_stale; /* the call lost its caller after its latest attempt was sent */
 };
 
 struct call {

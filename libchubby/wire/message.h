@@ -182,6 +182,7 @@ struct wire_claim {
 	int64_t life_ns;        /* CLAIM, EXTEND */
 	uint64_t fencing_token; /* EXTEND; 0: any */
 	struct wire_stamp stamp;
+	struct wire_stamp undoes; /* EXTEND */
 	/* The remaining fields belong to CLAIM. */
 	enum wire_lock_mode mode; /* FREE: exclusive */
 	bool try_only, ephemeral;

@@ -246,6 +246,7 @@ static const struct field extend_rows[] = {
 	MS_UP(ExtendRequest, life_ms, request, claim.life_ns),
 	U64(ExtendRequest, fencing_token, request, claim.fencing_token),
 	CLAIM_STAMP(ExtendRequest),
+	MESSAGE_IF(ExtendRequest, undoes, request, claim.undoes, &wire_stamp, claim.undoes.present),
 };
 
 static const struct field unclaim_rows[] = {

@@ -540,9 +540,11 @@ static bool may_still_create(struct master *m, const struct entry *e)
 	return true;
 }
 
-/* The wait must not count toward the claim's life, and the caller's rights may have changed. */
+/* The wait must not count toward the claim's life, and the caller's rights may have changed.
+ * Requests that were accepted later may now precede this one in the log. */
 static void claim_refresh(struct master *m, struct claim_change *c)
 {
+	claim_stamps_note(&m->claims.stamps, c, (struct stream_id){0});
 	c->clock_ms = claim_clock_ms(&m->claims.clock, m->session_now_ns);
 	c->creates = c->creates && parent_is_checked(m, c->path) &&
 		     creation_allowed(m, c->principal, c->path, NULL);

@@ -7,7 +7,10 @@
  */
 #include "master/master_internal.h"
 
-/* This is added to a caller's longest pause, beside half of that pause. */
+/* A pause within one wait is a round trip, which varies little. A pause between two waits may grow,
+ * as with an exponential backoff. */
+#define ROUND_TRIP_PERCENT 150
+#define BACKOFF_PERCENT 300
 #define JITTER_NS (10 * NS_PER_MS)
 
 void claim_absence_cancel(struct master *m, struct claim_waiter *w)
@@ -22,21 +25,24 @@ void claim_caller_returns(struct master *m, struct claim_waiter *w)
 {
 	if (w == NULL)
 		return;
-	if (w->left_ns != TIME_NEVER)
-		w->pause_ns = time_later(w->pause_ns, m->session_now_ns - w->left_ns);
+	if (w->left_ns != TIME_NEVER) {
+		const int64_t percent = m->session_now_ns <= w->expected_ns ? ROUND_TRIP_PERCENT
+									    : BACKOFF_PERCENT;
+
+		w->patience_ns = time_later(w->patience_ns,
+					    (m->session_now_ns - w->left_ns) * percent / 100);
+	}
 	w->left_ns = TIME_NEVER;
 	claim_absence_cancel(m, w);
 }
 
 void claim_caller_leaves(struct master *m, struct claim_waiter *w)
 {
-	const int64_t pause_ns = w->pause_ns + w->pause_ns / 2 + JITTER_NS;
-
 	claim_absence_cancel(m, w);
 	w->left_ns = m->session_now_ns;
 	if (cell_meta(m->cell)->format >= CELL_FORMAT_ABSENCE)
 		timers_set(&m->timers, &w->timer,
-			   time_later(w->expected_ns, w->left_ns + pause_ns));
+			   time_later(w->expected_ns, w->left_ns + w->patience_ns + JITTER_NS));
 }
 
 static void report(struct master *m, struct claim_waiter *w)

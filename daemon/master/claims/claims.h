@@ -11,7 +11,7 @@
  *
  * Waiting has one rule: the lock passes over a claim whose caller the master no longer expects.
  * The master expects a caller while it has an open call, for CLAIM_RETURN_NS after a reply that
- * tells it to come back, and for a little longer than its longest pause between requests so far.
+ * tells it to come back, and for a multiple of its longest pause between requests so far.
  * A new master expects every caller that it has not seen yet.
  */
 #ifndef CHUBBY_MASTER_CLAIMS_H
@@ -38,10 +38,10 @@ struct claim_waiter {
 	uint64_t claim;          /* key: its session number */
 	struct open_call *calls; /* the list of its held calls */
 	uint32_t call_count;
-	int64_t left_ns;                  /* when its last call ended; TIME_NEVER: it has a call */
-	int64_t expected_ns;              /* the time until which it was told to come back */
-	int64_t pause_ns;                 /* the longest time for which it had no call */
-	struct timer timer;               /* is set while it is expected without a call */
+	int64_t left_ns;     /* when its last call ended; TIME_NEVER: it has a call */
+	int64_t expected_ns; /* the time until which it was told to come back */
+	int64_t patience_ns; /* how long it may stay without a call, to judge by its pauses */
+	struct timer timer;  /* is set while it is expected without a call */
 	struct claim_waiter *prev, *next; /* link it while it is overdue; otherwise NULL */
 	UT_hash_handle hh;
 };

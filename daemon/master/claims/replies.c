@@ -6,15 +6,17 @@ const char claim_no_directory[] =
 	"the lock's directory does not exist: create it with `chubby mkdir -p`";
 const char claim_was_released[] = "the claim was released or revoked while it was waiting";
 
-/* A place is the earliest reading of the claim clock at which the claim can expire, even if the
- * next request collects a grant for a short life. Before CELL_FORMAT_ABSENCE, a waiter can be
- * skipped at any time. */
-static uint64_t place_of(const struct master *m, const struct open_call *c, const struct session *s)
+/* A place is the earliest reading of the claim clock at which the claim can expire. That is sooner
+ * if the next request collects a grant for a short life. Before CELL_FORMAT_ABSENCE, a waiter can
+ * be skipped at any time. */
+static uint64_t place_of(const struct master *m, const struct open_call *c, const struct session *s,
+			 bool is_next)
 {
+	const int64_t life_ms = is_next ? c->claim.life_ms : CLAIM_WAIT_MS;
+
 	if (cell_meta(m->cell)->format < CELL_FORMAT_ABSENCE)
 		return 1;
-	return (uint64_t)time_earlier(s->claim->deadline_ms,
-				      master_claim_clock_ms(m) + c->claim.life_ms);
+	return (uint64_t)time_earlier(s->claim->deadline_ms, master_claim_clock_ms(m) + life_ms);
 }
 
 /* Returns whether a missing claim cannot have expired. A place that is too far ahead comes from
@@ -38,9 +40,9 @@ struct reply claim_reply(const struct master *m, const struct moment *at, const 
 		return out;
 	out.claim.left_ns = claim_left_ns(m, s);
 	if (!s->claim->collected) {
-		out.claim.place = place_of(m, c, s);
 		out.claim.is_next = cell_holder(m->cell, s->claim->instance, claim, CLAIM_HANDLE) !=
 				    NULL;
+		out.claim.place = place_of(m, c, s, out.claim.is_next);
 	}
 	return out;
 }
@@ -135,6 +137,7 @@ void claim_applied(struct master *m, const struct moment *at, const struct open_
 	CHECK(h != NULL);
 	out = claim_reply(m, at, c, r->session);
 	out.claim.grant = holder_grant(m, r->instance, h);
+	out.stamp = c->claim.stamp; /* With it, a caller that has gone can undo this grant. */
 	out.claim.already_held = c->kind == MESSAGE_CLAIM && !r->created;
 	/* The remaining time is valid only if no other master has advanced the clock. */
 	reply_with(m, c->call, true, &out);

@@ -108,7 +108,8 @@ static void draft_propose(struct master *m, struct inbound *in, struct draft *d)
 		lock_delay_end_if_over(m, in->at, d->node);
 	if (d->entry.kind == ENTRY_CLAIM && d->claim != NULL)
 		claim_caller_returns(m, claim_waiter_find(&m->claims.waiters, d->claim->id));
-	claim_stamps_note(&m->claims.stamps, &d->entry.claim, in->stream);
+	if (asked->fencing_token != WIRE_CLAIM_LEAVE_TOKEN)
+		claim_stamps_note(&m->claims.stamps, &d->entry.claim, in->stream);
 	q->admission.latest_origin = propose(m, in->at, &d->entry);
 	c = call_pend(m, in, q->admission.latest_origin);
 	quota_call(c, q, QUOTA_PENDING);
@@ -118,6 +119,7 @@ static void draft_propose(struct master *m, struct inbound *in, struct draft *d)
 				 time_earlier(asked->wait_ns, WIRE_CLAIM_WAIT_MAX_NS);
 	c->claim.life_ms = d->entry.claim.life_ms;
 	c->claim.place = asked->place;
+	c->claim.stamp = claim_stamp_now(&m->claims.stamps);
 	c->claim.is_last = asked->wait_ns > 0 && asked->wait_ns < WIRE_CLAIM_WAIT_MAX_NS;
 	c->claim.is_stamped = asked->stamp.present;
 }
@@ -173,12 +175,28 @@ void claim_request(struct master *m, struct inbound *in)
 	draft_propose(m, in, &d);
 }
 
+/* Releases a claim whose grant did not reach its caller, unless another request about the claim has
+ * been accepted since. The sender of that request may rely on the grant. */
+static void grant_undo(struct master *m, const struct inbound *in, struct draft *d)
+{
+	if (!claim_stamp_is_latest(&m->claims.stamps, &d->entry.claim, in->r->claim.undoes))
+		return;
+	d->entry.kind = ENTRY_UNCLAIM;
+	claim_stamps_note(&m->claims.stamps, &d->entry.claim, in->stream);
+	propose(m, in->at, &d->entry);
+}
+
 void extend_request(struct master *m, struct inbound *in)
 {
 	struct draft d;
 
 	if (!draft_begin(m, in, ENTRY_EXTEND, &d))
 		return;
+	if (in->r->claim.undoes.present) {
+		grant_undo(m, in, &d);
+		reply_error(m, in->call, MESSAGE_EXTEND, ERROR_LOCK_LOST, NULL);
+		return;
+	}
 	d.entry.claim.token.n = in->r->claim.fencing_token;
 	draft_propose(m, in, &d);
 }

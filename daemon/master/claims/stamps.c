@@ -66,6 +66,15 @@ bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_cha
 	return r == NULL || stamp.count >= r->count;
 }
 
+bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_change *claim,
+			   struct wire_stamp stamp)
+{
+	const uint64_t key = key_of(claim);
+	const struct claim_stamp_record *r = s->sets != NULL ? record_for(s, key) : NULL;
+
+	return r != NULL && r->key == key && stamp.epoch.n == s->epoch.n && stamp.count == r->count;
+}
+
 void claim_stamps_note(struct claim_stamps *s, const struct claim_change *claim,
 		       struct stream_id stream)
 {

@@ -31,6 +31,9 @@ struct wire_stamp claim_stamp_now(const struct claim_stamps *s);
 /* Returns whether the request may take effect. That is always true without a stamp. */
 bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_change *claim,
 			    struct stream_id stream, struct wire_stamp stamp);
+/* Returns whether this is the stamp of the latest accepted request about the claim. */
+bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_change *claim,
+			   struct wire_stamp stamp);
 /* Notes an accepted request, with or without a stamp. */
 void claim_stamps_note(struct claim_stamps *s, const struct claim_change *claim,
 		       struct stream_id stream);

@@ -4,8 +4,8 @@
  */
 #include "master/master_internal.h"
 
-/* A new master cannot know how long a caller has paused before, and assumes at most this. */
-#define INHERITED_PAUSE_NS NS_PER_S
+/* A new master does not know the pauses of a caller, but knows how long it took to reconnect. */
+#define INHERITED_PATIENCE_NS (1500 * NS_PER_MS)
 
 struct claim_waiter *claim_waiter_find(const struct claim_waiters *all, struct session_id claim)
 {
@@ -26,8 +26,8 @@ static struct claim_waiter *waiter_ensure(struct master *m, const struct result 
 	w->left_ns = TIME_NEVER;
 	w->timer = (struct timer){.kind = TIMER_CLAIM_CALLER, .owner = w};
 	if (r->session.n != r->revision.n)
-		w->pause_ns = time_earlier(m->session_now_ns - m->claims.clock.began_session_ns,
-					   INHERITED_PAUSE_NS);
+		w->patience_ns = time_earlier(m->session_now_ns - m->claims.clock.began_session_ns,
+					      INHERITED_PATIENCE_NS);
 	HASH_ADD(hh, m->claims.waiters.by_claim, claim, sizeof(w->claim), w);
 	return w;
 }

@@ -12,7 +12,7 @@ from lib import cases
 from lib import cell as cells
 from lib.cases import case, long_case
 from lib.http_gateway import HttpGateway, response_of
-from lib.relay import Relay
+from lib.relay import LateRequest, Relay
 
 PATH = "/ls/local/job"
 SECONDS = cases.option("seconds", 6, release=25)
@@ -55,11 +55,14 @@ def late_copies():
         # The tool's first request only fetches a stamp.
         for (send, skip), first, moves in itertools.product(
                 [(by_gateway, 0), (by_tool, 1)], ["claim", "release"], [False, True]):
-            name, master = next(ids), c.wait_master()
+            name = next(ids)
             by_gateway("release", name)
-            late = relays[master].delay(name.encode(), skip)
+            late = LateRequest(name.encode(), skip)
+            for relay in relays.values():
+                relay.late.append(late)
             send(first, name)
             send("release" if first == "claim" else "claim", name)
+            master = c.wait_master()
             for target in [master % 3 + 1, master] if moves else []:
                 c.chubby("handover", "to", str(target))
             late.deliver(cases.HANG_S)

@@ -93,8 +93,7 @@ def check_killed_waiter(port, pair, path):
     cells.wait_for("the waiter", lambda: call(port, "GET", path)[1]["waiter_count"] == 1)
 
     def waiting():
-        return sum(int(re.search(r"(?m)^chubby_gateway_http_waiters (\d+)", g.page("/metrics")[1])[1])
-                   for g in pair)
+        return any("\nchubby_gateway_http_waiters 0\n" not in g.page("/metrics")[1] for g in pair)
 
     cells.wait_for("the gateway to count the waiter", waiting)
     waiter.close()

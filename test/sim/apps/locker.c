@@ -7,6 +7,7 @@
 
 #include "apps/cacher.h"
 #include "apps/watcher.h"
+#include "claims/claims.h"
 
 #define THINK_MAX_NS (700 * NS_PER_MS)
 #define SOON_NS (25 * NS_PER_MS) /* about as long as a commit takes */
@@ -103,6 +104,8 @@ static void disturb(struct world *w, struct sim_app *a, const struct locker_thre
 		return;
 	sim_trace(w, "a%u loses its connection", a->index);
 	sim_pipes_app_cut_off(w, a->index);
+	if (w->claims != NULL)
+		w->claims->cut_off_ns[a->index] = w->now_ns;
 	if (t->key == LOCKER_REVOKED_KEY)
 		sim_operator_revoke(w, t->path);
 }

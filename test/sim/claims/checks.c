@@ -294,7 +294,8 @@ static void absence_check(struct world *w, const struct entry *e)
 		const struct claim_job *j = waiting_job(w, r);
 
 		if (j == NULL || claim_is_proxied(&r->name) || !is_undisturbed(w) ||
-		    w->now_ns < j->sent_ns + bound_ns ||
+		    w->now_ns < time_later(j->sent_ns, w->claims->cut_off_ns[j->app->index]) +
+					bound_ns ||
 		    w->now_ns > j->sent_ns + j->wait_ns - bound_ns)
 			continue;
 		for (uint32_t i = 0; i < e->claim.absent_count; i++) {

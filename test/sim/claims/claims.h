@@ -104,8 +104,9 @@ struct sim_claims {
 	struct claim_record *live, *ended;          /* owned; the newest first */
 	struct claim_name released[CLAIM_RELEASES]; /* the latest releases that jobs were told of */
 	uint32_t release_count;
-	int64_t stalled_until_ns;  /* Requests of some app are delayed until then. */
-	struct session_id created; /* the claim that the latest entry created */
+	int64_t stalled_until_ns;            /* Requests of some app are delayed until then. */
+	int64_t cut_off_ns[SIM_CLIENTS_MAX]; /* when each app last lost its connection */
+	struct session_id created;           /* the claim that the latest entry created */
 	/* The time for which the claim clock must have run, as of `probed_ns`. */
 	int64_t healthy_ns, probed_ns;
 	int64_t tick_ms;       /* the reading in the latest entry that only advanced the clock */

@@ -75,7 +75,7 @@ static void the_lock_waits_for_a_caller_that_polls(void **state)
 
 	done(w, MESSAGE_CLAIM, "holder");
 	time_out(w, "a");
-	run_for(w, 3 * NS_PER_S);
+	run_for(w, 1500 * NS_PER_MS);
 	time_out(w, "a");
 	start(w, MESSAGE_CLAIM, "b");
 	done(w, MESSAGE_UNCLAIM, "holder");

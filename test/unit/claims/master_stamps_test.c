@@ -69,6 +69,32 @@ static void a_failover_voids_all_stamps(void **state)
 	expect_stale(w, 1, MESSAGE_UNCLAIM, "a", before);
 }
 
+static void undo(struct world *w, struct wire_stamp grant)
+{
+	struct request r = request_of(MESSAGE_EXTEND, "a");
+
+	r.claim.fencing_token = WIRE_CLAIM_LEAVE_TOKEN;
+	assert_int_equal(world_call(w, 1, &r)->error, ERROR_LOCK_LOST);
+	r.claim.undoes = grant;
+	assert_int_equal(world_call(w, 1, &r)->error, ERROR_LOCK_LOST);
+}
+
+static void a_grant_is_undone_unless_another_request_has_followed(void **state)
+{
+	struct world *w = *state;
+	struct call_id first;
+
+	undo(w, done(w, MESSAGE_CLAIM, "a")->stamp);
+	assert_int_equal(cell_claim_count(w->cell), 0);
+	w->hold = true;
+	first = start(w, MESSAGE_CLAIM, "a");
+	start(w, MESSAGE_CLAIM, "a");
+	w->hold = false;
+	world_take(w);
+	undo(w, expect(w, first, ERROR_OK)->stamp);
+	assert_int_equal(cell_claim_count(w->cell), 1);
+}
+
 static void a_forgotten_claim_stays_protected(void **state)
 {
 	struct claim_change claim = {.id = bytes_of_text("a")}, other = {0};
@@ -95,6 +121,7 @@ int main(void)
 		TEST(a_stamp_serves_one_connection),
 		TEST(a_request_without_a_stamp_counts_before_it_is_applied),
 		TEST(a_failover_voids_all_stamps),
+		TEST(a_grant_is_undone_unless_another_request_has_followed),
 		cmocka_unit_test(a_forgotten_claim_stays_protected),
 	};
 

@@ -130,6 +130,20 @@ static void unanswered_claim_is_not_released(void **state)
 			 WIRE_CLAIM_LEAVE_TOKEN);
 }
 
+static void a_grant_that_comes_too_late_is_undone(void **state)
+{
+	struct scene *s = *state;
+	const struct reply granted = {.kind = MESSAGE_CLAIM,
+				      .stamp = {.present = true, .count = 7},
+				      .claim.grant = a_grant()};
+
+	claim(s, TIME_NEVER, TIME_NEVER, false);
+	session_cancel(s->c.s, s->c.now, s->call);
+	look(&s->c);
+	message(&s->c, s->l.link, s->call, &granted);
+	assert_int_equal(sent(&s->c, MESSAGE_EXTEND)->request.claim.undoes.count, 7);
+}
+
 static void a_stale_stamp_costs_only_a_round_trip(void **state)
 {
 	struct scene *s = *state;
@@ -248,6 +262,7 @@ int main(void)
 		TEST(notices_a_silent_master),
 		TEST(unanswered_claim_is_not_released),
 		TEST(private_claim_is_released_after_a_late_grant),
+		TEST(a_grant_that_comes_too_late_is_undone),
 		TEST(a_stale_stamp_costs_only_a_round_trip),
 		TEST(a_continued_wait_names_its_place_until_that_expires),
 		TEST(a_grant_is_collected_after_the_end_of_the_wait),
