@@ -59,7 +59,7 @@ foreach without : ['closes=0', 'counts=0', 'rereads=0', 'waits=0', 'guards=0']
 endforeach
 
 foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked'],
-    'backoff': ['running', 'restores', 'unique', 'guarded', 'marks', 'audits', 'policy', 'active'],
+    'offers': ['hints', 'distinct', 'expires', 'releases', 'ages', 'gathers', 'yields'],
     'prune': ['handles', 'pending', 'defers', 'since', 'older', 'bound'],
     'claim_clock': ['compares', 'grows', 'collects', 'brief', 'carried', 'continues', 'bound',
       'logged'],
@@ -82,10 +82,6 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
   if name == 'stop'
     test('model-stop-five', model, args: ['millions=4', 'replicas=5', 'askable=3'],
       suite: large_model, timeout: 600)
-  endif
-  if name == 'backoff'
-    test('model-backoff-more', model, args: ['millions=4', 'workers=2'], suite: large_model,
-      timeout: 600)
   endif
   foreach rule : rules
     test('model-' + name + '-' + rule + '=0', find_program('sh'),

@@ -2,9 +2,10 @@
  * An explicit-state model of a semaphore whose count changes (libchubby/recipes/semaphore.c).
  *
  * A user locks a slot and then reads the count. A user of an earlier version enters if the file
- * begins with the number that it names. A new user enters if its slot is within the count, and if a
- * listing shows no more taken slots than that. After a reduction the file begins with 0, until a
- * listing shows that all slots beyond the count are free. Listings read one slot at a time.
+ * begins with the number that it names. After a reduction the file begins with 0, until a
+ * listing shows that all slots beyond the count are free. A new user enters if its slot is within
+ * the count. While the file begins with 0, a listing must also show no more taken slots than the
+ * count. Listings read one slot at a time.
  *
  * It is a violation if a user enters and more are inside than every count since it locked its slot
  * has allowed.
@@ -78,10 +79,10 @@ static void reads(const struct state *now, int i)
 {
 	const int most = rereads ? now->count : slots;
 
-	/* Here the user is one that names the present count. */
+	/* An earlier version must name the present count. No user lists the slots in this case. */
 	if (!now->is_closed && i < now->count)
-		enters(now, i, "an old");
-	for (int count = now->count; count <= most; count++) {
+		enters(now, i, "a");
+	for (int count = now->count; count <= most && (now->is_closed || !rereads); count++) {
 		struct state s = *now;
 
 		s.slots[i].phase = COUNTING;
