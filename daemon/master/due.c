@@ -34,6 +34,8 @@ void master_call_gone(struct master *m, struct call_id call)
 	case CALL_HELD:
 		if (c->kind == MESSAGE_CLAIM)
 			claim_waiters_remove(m, c);
+		else if (c->kind == MESSAGE_OFFER)
+			line_call_remove(m, c);
 		else
 			lease_drop_held(m, lease_find(m, c->session), c);
 		break;

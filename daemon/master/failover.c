@@ -122,6 +122,7 @@ void master_end(struct master *m, const struct moment *at)
 		HASH_CLEAR(by_origin, l->waits);
 	}
 	claim_waiters_clear(m);
+	lines_stop(m);
 	claim_stamps_reset(&m->claims.stamps, (struct epoch){0});
 	calls_refuse_begin(m);
 	HASH_ITER(hh, m->sessions.leases, l, next)
@@ -327,6 +328,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 			    i + 1 < outcome->effect_count ? &outcome->effects[i + 1] : NULL);
 	if (c != NULL)
 		answer(m, at, c, e, &outcome->result);
+	lines_applied(m, outcome);
 	if (entry_acquisition(e) != NULL && outcome->result.ticket.n != 0)
 		lock_delay_has_waiter(m, cell_node(m->cell, outcome->result.instance));
 	if (e->kind == ENTRY_VISIT && outcome->result.error == ERROR_OK)

@@ -29,7 +29,7 @@ static const char *call_invariants(const struct master *m)
 {
 	const struct lease *l, *next;
 	uint32_t places = m->find_count + m->calls.watching_count + m->claims.waiters.call_count +
-			  HASH_CNT(by_origin, m->calls.pending);
+			  m->lines.waiter_count + HASH_CNT(by_origin, m->calls.pending);
 
 	for (const struct open_call *c = m->calls.due; c != NULL; c = c->next_held)
 		places++;

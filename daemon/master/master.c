@@ -60,6 +60,7 @@ void master_free(struct master *m)
 	while (m->sessions.former != NULL)
 		leases_free_some(m);
 	lock_waits_free(&m->waits);
+	lines_release(&m->lines);
 	acl_index_free(m->acls);
 	changes_release(&m->changes);
 	outcomes_release(&m->guests.outcomes);
@@ -101,6 +102,9 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 	case TIMER_CLAIM_CALLER:
 		claim_caller_overdue(m, t->owner);
 		break;
+	case TIMER_LINE_CALL:
+		line_call_timeout(m, t->owner);
+		break;
 	case TIMER_RETRY:
 		retry_now(m, at);
 		break;
@@ -126,7 +130,7 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 static bool has_backlog(const struct master *m)
 {
 	return m->waiting_left || m->calls.due != NULL || m->sessions.former != NULL ||
-	       m->streams.closed != NULL ||
+	       m->streams.closed != NULL || lines_are_due(&m->lines) ||
 	       (m->serving && (!takeover_is_over(&m->takeover) || reap_may_continue(m)));
 }
 
@@ -165,6 +169,7 @@ void master_tick(struct master *m, const struct moment *at)
 	backlog_continue(m, at);
 	find_master_timeout(m, at);
 	session_clock_advance(m, at);
+	lines_tick(m, at);
 	if (!m->serving)
 		return;
 	m->watches.notified_now = m->watches.urgent_work = 0;
@@ -197,7 +202,8 @@ int64_t master_next_tick(const struct master *m, const struct moment *at)
 		return at->now_ns;
 	if (!m->serving)
 		return next_ns;
-	due_ns = time_earlier(next_due(m), claims_next(m));
+	due_ns = time_earlier(time_earlier(next_due(m), claims_next(m)),
+			      timers_next(&m->lines.timers));
 	/* The session clock has run since the last event, as fast as the host's. So this reads the
 	 * clock at the present time, not at the last event: otherwise a host that asks often would
 	 * put the tick off each time. */

@@ -15,13 +15,14 @@
  *   space/     the capacity, directory quotas
  *   claims/    locks with a time to live
  *   requests/  the other handlers             cache/   copies that clients keep; proposals
+ *   lines/     waiters for slots and jobs
  *   locks/     lock-delays, limited waits     access/  ACLs and roles
  *   sessions/  leases, handles, lost locks    calls/   open calls, quotas, audit, the output
  *
  * Vocabulary
  *   call          one request, answered exactly once
  *   pending call  waits for its proposal to be applied
- *   held call     waits for an event: KeepAlive, Wait, Claim, FindMaster
+ *   held call     waits for an event: KeepAlive, Wait, Claim, Offer, FindMaster
  *   lease         of a session: the time until which the master must not end it
  *   session clock runs only while the master lease holds; all leases, waits and lock-delays are
  *                 counted on it, so that a gap (stopped process, no majority) ends no session

@@ -11,6 +11,7 @@
 #include "master/calls/order.h"
 #include "master/claims/claims.h"
 #include "master/guests/guests.h"
+#include "master/lines/lines.h"
 #include "master/locks/locks.h"
 #include "master/requests/requests.h"
 #include "master/sessions/backlog.h"
@@ -29,6 +30,7 @@ enum timer_kind {
 	TIMER_WATCH,            /* owner: struct open_call: Watch, likewise */
 	TIMER_CLAIM,            /* owner: struct open_call: Claim, likewise */
 	TIMER_CLAIM_CALLER,     /* owner: struct claim_waiter, likewise */
+	TIMER_LINE_CALL,        /* owner: struct open_call: Offer, likewise */
 	TIMER_RETRY,            /* owner: struct master: refused proposals that come again */
 	TIMER_MARK,             /* owner: struct master */
 	TIMER_CAPACITY,         /* owner: struct master */
@@ -181,6 +183,7 @@ struct master {
 	struct derived_capacity capacity;
 	struct guests guests;
 	struct master_claims claims;
+	struct lines lines;
 	struct master_cache cache;
 	struct calls calls;
 	struct batches batches;

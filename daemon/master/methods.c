@@ -1,6 +1,7 @@
 #include "master/master_internal.h"
 #include "master/requests/acquisition.h"
 #include "master/requests/deaths.h"
+#include "master/requests/offer.h"
 #include "master/requests/prune.h"
 
 #include <inttypes.h>
@@ -127,6 +128,8 @@ static const struct method methods[MESSAGE_KIND_END] = {
 		.also = "read on the node; for a recursive watch, also on each directory"},
 	[MESSAGE_CONTENDERS] = {contenders_request, .in_session = true,
 		.also = "a handle for reading or for writing; with a path, either right"},
+	[MESSAGE_OFFER] = {offer_request, .in_session = true,
+		.also = "read and write on the directory"},
 	/* Visit and Change make the records of their successes themselves. */
 	[MESSAGE_VISIT] = {visit_request, .in_session = true, .uses = HANDLE_READ | HANDLE_WRITE,
 		.is_of_gateways = true, .also = "to resume a ZooKeeper session, its password",

@@ -10,7 +10,7 @@ endforeach
 # Implicit include directories would let base/time.h stand for <time.h>.
 base_lib = static_library('base',
   files('znodes/abbreviation.c', 'address.c', 'arena.c', 'bytes.c', 'check.c', 'clock.c', 'error.c',
-    'formats/packed_ops.c', 'rng.c',
+    'formats/packed_ops.c', 'formats/recipe_nodes.c', 'rng.c',
     'znodes/ip_range.c',
     'table.c', 'time.c', 'timers.c', 'units.c', 'utf8.c', 'znodes/znode.c', 'formats/ini.c', 'formats/json.c', 'formats/pem.c',
     'formats/saved_text.c', 'os/complain.c', 'os/fatal_signal.c',

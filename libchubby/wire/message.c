@@ -44,6 +44,7 @@ static const struct kind_row kinds[MESSAGE_KIND_END] = {
 	[MESSAGE_READ] = CHUBBY_METHOD("Read", false),
 	[MESSAGE_WATCH] = CHUBBY_METHOD("Watch", false),
 	[MESSAGE_CONTENDERS] = CHUBBY_METHOD("Contenders", false),
+	[MESSAGE_OFFER] = CHUBBY_METHOD("Offer", false),
 	[MESSAGE_VISIT] = CHUBBY_METHOD("Visit", false),
 	[MESSAGE_RENEW] = CHUBBY_METHOD("Renew", false),
 	[MESSAGE_CHANGE] = CHUBBY_METHOD("Change", false),

@@ -43,6 +43,7 @@
 #define WIRE_GATEWAY_COMMAND "chubbyd gateway"
 #define WIRE_LIST_MAX 4096 /* locks, sessions, or one lock's parties in a reply */
 #define WIRE_OWNER_MAX_BYTES 256
+#define WIRE_LITTER_MAX 16 /* paths in an OfferReply */
 #define WIRE_CONTENDERS_MARK_BYTES 16
 #define WIRE_WITHIN_MAX 16 /* sessions around a session */
 #define WIRE_SERVERS_MAX 16
@@ -78,6 +79,7 @@ enum message_kind {
 	MESSAGE_READ,
 	MESSAGE_WATCH, /* the reply without a call is a push */
 	MESSAGE_CONTENDERS,
+	MESSAGE_OFFER,
 	MESSAGE_VISIT,
 	MESSAGE_RENEW,
 	MESSAGE_CHANGE, /* reply: znodes */
@@ -474,6 +476,13 @@ struct request {
 			struct bytes path; /* instead of a handle */
 		} contenders;
 		struct {
+			struct bytes path, owner;
+			uint32_t slots; /* 0: the directory is a queue */
+			bool withdraws;
+			uint64_t waiter;
+			int64_t wait_ns, waited_ns, take_ns;
+		} offer;
+		struct {
 			uint64_t ticket;
 			int64_t wait_ns; /* 0: no limit */
 		} wait;
@@ -772,6 +781,13 @@ struct wire_session_status {
 	bool guest, claim;
 };
 
+struct wire_offer {
+	uint64_t number, batch, failed_try;
+	bool has_tries, has_older_waiters;
+	uint32_t litter_count;
+	const struct bytes *litter;
+};
+
 struct reply {
 	enum message_kind kind;
 	/* Not OK: the call was refused, and only these are meaningful. */
@@ -868,6 +884,7 @@ struct reply {
 			const struct wire_lock_party *parties; /* without handles and tickets */
 			struct bytes next;
 		} contenders; /* with revision */
+		struct wire_offer offer;
 		struct {
 			uint32_t grant_count;
 			const struct wire_grant *grants;

@@ -135,6 +135,15 @@ static const struct field contenders_rows[] = {
 	REVISION(ContendersReply),
 };
 
+static const struct field offer_rows[] = {
+	U64(OfferReply, number, reply, offer.number),
+	U64(OfferReply, batch, reply, offer.batch),
+	BOOL(OfferReply, has_tries, reply, offer.has_tries),
+	U64(OfferReply, failed_try, reply, offer.failed_try),
+	BOOL(OfferReply, has_older_waiters, reply, offer.has_older_waiters),
+	TEXTS(OfferReply, litter, reply, offer.litter, offer.litter_count, WIRE_LITTER_MAX),
+};
+
 static const struct field claim_rows[] = {
 	GRANT(ClaimReply, claim.grant),
 	MS_DOWN(ClaimReply, held_ms, reply, claim.held_ns),
@@ -441,6 +450,7 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_READ] = FIELDS_BULK(read_rows, reply, get_contents_and_stat.contents),
 	[MESSAGE_WATCH] = FIELDS(watch_rows),
 	[MESSAGE_CONTENDERS] = FIELDS(contenders_rows),
+	[MESSAGE_OFFER] = FIELDS(offer_rows),
 	[MESSAGE_VISIT] = FIELDS(visit_rows),
 	[MESSAGE_RENEW] = FIELDS(renew_rows),
 	[MESSAGE_CHANGE] = FIELDS(change_rows),
@@ -510,5 +520,6 @@ static const struct field server_envelope_rows[] = {
 	BODY(claim, MESSAGE_CLAIM),
 	BODY(extend, MESSAGE_EXTEND),
 	BODY(unclaim, MESSAGE_UNCLAIM),
+	BODY(offer, MESSAGE_OFFER),
 };
 const struct fields wire_server_envelope = FIELDS(server_envelope_rows);

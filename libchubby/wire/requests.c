@@ -172,6 +172,18 @@ static const struct field contenders_rows[] = {
 	TEXT(ContendersRequest, path, request, contenders.path, WIRE_PATH_MAX_BYTES),
 };
 
+static const struct field offer_rows[] = {
+	HEADER(OfferRequest),
+	TEXT(OfferRequest, path, request, offer.path, WIRE_PATH_MAX_BYTES),
+	U32(OfferRequest, slots, request, offer.slots),
+	TEXT(OfferRequest, owner, request, offer.owner, WIRE_OWNER_MAX_BYTES),
+	MS_UP(OfferRequest, wait_ms, request, offer.wait_ns),
+	MS64(OfferRequest, waited_ms, request, offer.waited_ns),
+	MS_UP(OfferRequest, take_ms, request, offer.take_ns),
+	U64(OfferRequest, waiter, request, offer.waiter),
+	BOOL(OfferRequest, withdraw, request, offer.withdraws),
+};
+
 static const struct field wait_rows[] = {
 	HEADER(WaitRequest),
 	HANDLE(WaitRequest),
@@ -463,6 +475,7 @@ const struct fields wire_requests[MESSAGE_KIND_END] = {
 	[MESSAGE_READ] = FIELDS(read_rows),
 	[MESSAGE_WATCH] = FIELDS(watch_rows),
 	[MESSAGE_CONTENDERS] = FIELDS(contenders_rows),
+	[MESSAGE_OFFER] = FIELDS(offer_rows),
 	[MESSAGE_VISIT] = FIELDS(visit_rows),
 	[MESSAGE_RENEW] = FIELDS(renew_rows),
 	[MESSAGE_CHANGE] = FIELDS(change_rows),
@@ -524,5 +537,6 @@ static const struct field client_envelope_rows[] = {
 	BODY(claim, MESSAGE_CLAIM),
 	BODY(extend, MESSAGE_EXTEND),
 	BODY(unclaim, MESSAGE_UNCLAIM),
+	BODY(offer, MESSAGE_OFFER),
 };
 const struct fields wire_client_envelope = FIELDS(client_envelope_rows);

@@ -39,7 +39,7 @@ struct state {
 	struct waiter {
 		uint8_t phase, slot;
 		uint8_t is_stalled;
-		uint8_t was_slow;  /* It has missed a time limit, or lost its slot to one that had. */
+		uint8_t was_slow;  /* It has missed a time limit, or lost a race. */
 		uint8_t was_known; /* Some master has had it in line. */
 	} waiters[WAITERS];
 	uint8_t line[WAITERS];  /* The waiters, counted from 1, in the master's order. */

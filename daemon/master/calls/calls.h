@@ -52,6 +52,7 @@ struct multi_acquire {
  *    └────► SEEKING ─────► over      waits for a master: m->finding
  *
  * A Claim that is queued moves from PENDING to HELD, and its place is m->claims.waiters.
+ * The place of a HELD Offer is m->lines.
  */
 enum call_state {
 	CALL_NEW,
@@ -126,10 +127,11 @@ struct open_call {
 			bool is_stamped;
 		} claim;
 		struct wire_prune_batch prune;
-		enum lock_mode mode;       /* ACQUIRE */
-		uint64_t ticket;           /* WAIT */
-		struct watch *watch;       /* WATCH; owned until watch_free() */
-		struct revoking *revoking; /* REVOKE_LOCK; owned */
+		struct line_waiter *line_waiter; /* OFFER; owned until line_call_remove() */
+		enum lock_mode mode;             /* ACQUIRE */
+		uint64_t ticket;                 /* WAIT */
+		struct watch *watch;             /* WATCH; owned until watch_free() */
+		struct revoking *revoking;       /* REVOKE_LOCK; owned */
 	};
 	struct subject *subject; /* for the audit; owned; NULL: no audit */
 	struct quota *quota;     /* client that it counts for; NULL: none */

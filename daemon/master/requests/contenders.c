@@ -173,6 +173,31 @@ static bool node_by_path(struct master *m, struct inbound *in)
 	return true;
 }
 
+/* The last page of a directory also has the first waiters for its slots or jobs. */
+static void line_waiters_add(struct master *m, const struct inbound *in,
+			     struct contenders_page *page)
+{
+	const struct line_waiter *waiters[LINE_SHOWN_MAX];
+	const uint32_t count = line_waiters_list(m, in->node->path, waiters);
+	struct wire_lock_party *parties;
+
+	if (count == 0)
+		return;
+	parties = output_alloc(m, (page->count + count) * sizeof(*parties));
+	page->parties = memcpy(parties, page->parties, page->count * sizeof(*parties));
+	for (uint32_t i = 0; i < count; i++) {
+		const struct session_id session = {waiters[i]->key.session};
+		struct wire_lock_party *p = &parties[page->count];
+
+		if (cell_session(m->cell, session) == NULL)
+			continue;
+		*p = party_of(m, session, (struct handle_id){0}, LOCK_EXCLUSIVE);
+		p->owner = output_copy(m, waiters[i]->owner);
+		p->since_unix_ms = line_waiter_since_unix_ms(m, in->at, waiters[i]);
+		page->count++;
+	}
+}
+
 void contenders_request(struct master *m, struct inbound *in)
 {
 	struct reply out = {.kind = MESSAGE_CONTENDERS};
@@ -183,6 +208,8 @@ void contenders_request(struct master *m, struct inbound *in)
 	if (!contenders_page(m, in, in->node != NULL ? in->node->lock : NULL,
 			     in->r->contenders.after, &page))
 		return;
+	if (in->node != NULL && page.next.size == 0)
+		line_waiters_add(m, in, &page);
 	out.contenders.count = page.count;
 	out.contenders.parties = page.parties;
 	out.contenders.next = page.next;
