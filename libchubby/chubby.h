@@ -869,6 +869,24 @@ CHUBBY_START chubby_lock_ephemeral_start(struct chubby *cell, const char *path, 
 /* HANDLE_STALE: the holder deleted the node during the wait; start again. */
 CHUBBY_START chubby_lock_ephemeral_finish(struct chubby_call *call, struct chubby_lock **ret_lock,
 					  struct chubby_error *ret_error);
+/* Opens a file for reading and writing, creates it if it is missing, and acquires its lock, all
+ * with one request. `owner` may be NULL. After a failure, no handle is open. */
+CHUBBY_START chubby_open_locked_start(struct chubby *cell, const char *path, const char *owner,
+				      const struct chubby_acquire_options *options,
+				      chubby_done_callback *done, void *context,
+				      struct chubby_call **ret_call,
+				      struct chubby_error *ret_error);
+CHUBBY_START chubby_open_locked_finish(struct chubby_call *call, struct chubby_handle **ret_handle,
+				       struct chubby_error *ret_error);
+/* Waits in line for a free slot, for bindings that implement semaphores themselves: see
+ * chubby_offer_start(3). `wait_ms`: -1 for as long as the master holds a call, 0 not to wait. */
+CHUBBY_START chubby_offer_start(struct chubby *cell, const char *path, uint32_t slots,
+				const char *owner, int64_t wait_ms, int64_t waited_ms,
+				uint32_t misses, chubby_done_callback *done, void *context,
+				struct chubby_call **ret_call, struct chubby_error *ret_error);
+/* The slot is 0 if none is offered. UNIMPLEMENTED: the master is older than 0.6. */
+CHUBBY_START chubby_offer_finish(struct chubby_call *call, uint32_t *ret_slot,
+				 bool *ret_has_older_waiters, struct chubby_error *ret_error);
 /* Frees the lock at once, and releases it even if the call is cancelled or times out. If `ret_call`
  * is NULL, there is no call to finish, and `done` is not called. */
 CHUBBY_START chubby_unlock_start(struct chubby_lock *lock, chubby_done_callback *done,

@@ -7,6 +7,7 @@
  *                             the calls on nodes and locks
  *   lock_path.c, lock_all.c   locks by their paths, with these calls
  *   lock_ephemeral.c          locks that leave no node behind
+ *   offer.c                   waits for a slot or a job
  *   claim.c                   locks with a time to live
  *   watch.c, changes.c        watches of handles, and changes of paths
  *   tool.h                    what only the command line tool may call
@@ -65,8 +66,8 @@ struct wanted_lock {
 	const struct chubby_acquire_options *options;
 	const struct lock_until *until;
 	struct chubby_handle *handle; /* NULL: not opened yet */
-	bool ephemeral;
-	int wait_flags; /* of an ephemeral lock */
+	bool ephemeral, keeps_node;   /* see struct session_request for the second */
+	int wait_flags;               /* of an ephemeral lock */
 };
 /* Opens the node, and makes it if it does not exist. lock_obtain() does so too. */
 MUST_USE enum chubby_code lock_prepare(struct wanted_lock *w, struct chubby_error *ret_error);

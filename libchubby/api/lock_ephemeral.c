@@ -1,5 +1,6 @@
 /*
- * Ephemeral locks (docs/per-key-locks.md): one call opens or creates the node and locks it.
+ * Calls that open or create a node and lock it with one request, such as the ephemeral locks of
+ * docs/per-key-locks.md.
  */
 #include "api/api.h"
 
@@ -33,6 +34,7 @@ static enum chubby_code ephemeral_start(const struct wanted_lock *w,
 	}
 	ask.path = w->path;
 	ask.lock.ephemeral_path = bytes_of_text(w->path);
+	ask.lock.keeps_node = w->keeps_node;
 	if (acquire->wait_ns == 0)
 		ask.deadline_ns = w->until != NULL ? w->until->try_ns : 0;
 	return client_call_start(w->cell, &ask, form, ret_error);
@@ -85,6 +87,34 @@ enum chubby_code chubby_lock_ephemeral_finish(struct chubby_call *call,
 		return code;
 	if (code == CHUBBY_OK)
 		*ret_lock = lock_of_handle(granted_handle(call));
+	client_call_finish_end(call);
+	return code;
+}
+
+enum chubby_code chubby_open_locked_start(struct chubby *cell, const char *path, const char *owner,
+					  const struct chubby_acquire_options *options,
+					  chubby_done_callback *done, void *context,
+					  struct chubby_call **ret_call,
+					  struct chubby_error *ret_error)
+{
+	const struct wanted_lock w = {.cell = cell,
+				      .path = path,
+				      .owner = owner,
+				      .keeps_node = true};
+
+	return ephemeral_start(&w, options, form_callback(done, context, ret_call), ret_error);
+}
+
+enum chubby_code chubby_open_locked_finish(struct chubby_call *call,
+					   struct chubby_handle **ret_handle,
+					   struct chubby_error *ret_error)
+{
+	enum chubby_code code;
+
+	if (!client_call_finish_begin(call, CALL_EPHEMERAL_LOCK, &code, ret_error))
+		return code;
+	if (code == CHUBBY_OK)
+		*ret_handle = granted_handle(call);
 	client_call_finish_end(call);
 	return code;
 }

@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "api/page.h"
 #include "api/tool.h"
 #include "wire/path.h"
 
@@ -453,21 +452,6 @@ enum chubby_code chubby_read_dir(struct chubby_handle *h, struct chubby_dir *ret
 	enum chubby_code code = client_call_start_on(h, &ask_list, form_blocking(&call), ret_error);
 
 	return code == CHUBBY_OK ? chubby_read_dir_finish(&call, ret_dir, ret_error) : code;
-}
-
-enum chubby_code dir_page_start(struct chubby_handle *h, const char *after, uint32_t limit,
-				struct chubby_call **ret_call, struct chubby_error *ret_error)
-{
-	struct client_request ask = ask_list;
-
-	ask.request.read_dir.after = bytes_of_text(after);
-	ask.request.read_dir.limit = limit;
-	return client_call_start_on(h, &ask, form_callback(NULL, NULL, ret_call), ret_error);
-}
-
-bool dir_page_has_more(const struct chubby_call *call)
-{
-	return call->error == ERROR_OK && call->reply.read_dir.more;
 }
 
 enum chubby_code operator_read_dir_page(struct chubby_handle *h, struct dir_cursor *at,

@@ -102,8 +102,9 @@ static void arguments_copy(struct chubby_call *call)
 	case MESSAGE_READ:
 		lent[0] = &r->read.path;
 		break;
-	case MESSAGE_READ_DIR:
-		lent[0] = &r->read_dir.after;
+	case MESSAGE_OFFER:
+		lent[0] = &r->offer.path;
+		lent[1] = &r->offer.owner;
 		break;
 	case MESSAGE_WATCH:
 		lent[0] = &r->watch.path;

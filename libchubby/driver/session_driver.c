@@ -80,6 +80,7 @@ static void unimplemented_explain(struct chubby_call *c)
 	static const char *const lacks[MESSAGE_KIND_END] = {
 		[MESSAGE_WATCH] = "reports no changes",
 		[MESSAGE_READ] = "reads a file only by a handle",
+		[MESSAGE_OFFER] = "keeps no line for slots and jobs",
 		[MESSAGE_CONTENDERS] = "shows the queue of a lock only to `chubby who`",
 	};
 
@@ -384,6 +385,7 @@ static void call_begin(struct chubby *cell, int64_t now_ns, struct chubby_call *
 		.context = c,
 		.ephemeral_path = c->lock.ephemeral_path,
 		.wait_until_ns = c->lock.wait_until_ns,
+		.keeps_node = c->lock.keeps_node,
 		.unlocks = c->lock.unlocked != NULL,
 		.claim_id_is_private = c->lock.claim_id_is_private,
 	};

@@ -20,7 +20,6 @@ enum chubby_code chubby_queue_new(struct chubby *cell, const char *path,
 		return code;
 	q = mem_zalloc(sizeof(*q));
 	recipe_init(&q->recipe, cell, "queue", path);
-	q->taken_path = mem_format("%s/taken", path);
 	*ret_queue = q;
 	return CHUBBY_OK;
 }
@@ -35,28 +34,14 @@ void chubby_queue_free(struct chubby_queue *q)
 	if (q == NULL)
 		return;
 	recipe_release(&q->recipe);
-	free(q->taken_path);
 	free(q);
 }
 
 /* ---- names ---------------------------------------------------------------------------------- */
 
-/* Returns the number of a batch or a job; 0 if the entry is something else. */
-static uint64_t number_of(const struct chubby_dir_entry *e, const char *prefix,
-			  enum chubby_kind kind)
-{
-	uint64_t number = 0;
-	const char *rest = number_behind(e->name, prefix, &number);
-
-	if (rest == NULL || rest[0] != '\0' || e->stat.kind != kind ||
-	    strlen(e->name) != strlen(prefix) + CHUBBY_NUMBER_DIGITS)
-		return 0;
-	return number;
-}
-
 uint64_t job_number_of(const struct chubby_dir_entry *e)
 {
-	return number_of(e, JOB_PREFIX, CHUBBY_FILE);
+	return e->stat.kind == CHUBBY_FILE ? job_of_name(bytes_of_text(e->name)) : 0;
 }
 
 char *dead_path(const char *queue, uint64_t number)
@@ -71,7 +56,7 @@ char *origin_path(const char *queue, uint64_t number)
 
 uint64_t batch_number_of(const struct chubby_dir_entry *e)
 {
-	return number_of(e, BATCH_PREFIX, CHUBBY_DIR);
+	return e->stat.kind == CHUBBY_DIR ? batch_of_name(bytes_of_text(e->name)) : 0;
 }
 
 char *batch_path(const char *queue, uint64_t batch)
@@ -163,7 +148,7 @@ static enum chubby_code put_behind(struct chubby_queue *q, struct attempt *a, st
 				    t.dead);
 	batch = batch_path(q->recipe.path, is_new ? t.batch + 1 : t.batch);
 	job.path = prefix = mem_format("%s/" JOB_PREFIX, batch);
-	/* Workers are slow to find a job in a batch that they have left, which would break FIFO. */
+	/* A job in an earlier batch would overtake older ones, and workers of 0.5 find it late. */
 	next = batch_path(q->recipe.path, t.batch + (is_new ? 2 : 1));
 	if (checks_last)
 		ops[count++] = (struct chubby_op){.kind = CHUBBY_GUARD_ABSENT, .path = next};
@@ -233,9 +218,17 @@ enum chubby_code chubby_queue_put(struct chubby_queue *q, const void *data, size
 
 /* ---- going through the jobs ----------------------------------------------------------------- */
 
-static enum chubby_code job_collect(void *list, const struct listed_job *job)
+struct job_list {
+	struct listed_job *jobs; /* owned */
+	size_t count, room;
+};
+
+static enum chubby_code job_collect(void *context, const struct listed_job *job)
 {
-	job_list_add(list, job);
+	struct job_list *list = context;
+
+	GROW(list->jobs, list->count, list->room);
+	list->jobs[list->count++] = *job;
 	return CHUBBY_BUSY;
 }
 
@@ -255,7 +248,7 @@ enum chubby_code chubby_queue_list(struct chubby_queue *q, chubby_job_callback *
 	struct attempt a;
 
 	attempt_begin(&a, &q->recipe, -1);
-	code = queue_walk(&a, job_collect, &all);
+	code = queue_walk(&a, &(struct walk){job_collect, &all, false});
 	if (all.count > 0)
 		qsort(all.jobs, all.count, sizeof(all.jobs[0]), oldest_first);
 	for (size_t i = 0; i < all.count; i++) {

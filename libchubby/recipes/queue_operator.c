@@ -1,5 +1,5 @@
 /* Lists the dead jobs of a queue, puts them back, and removes jobs, for operators. */
-#include "recipes/queue_index.h"
+#include "recipes/queue.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -7,6 +7,7 @@
 #include "base/check.h"
 
 #define RESTORE_TRIES 32
+#define INDEX_NAME "backoff"
 
 enum chubby_code chubby_queue_list_dead(struct chubby_queue *q, chubby_job_callback *on_job,
 					void *context, struct chubby_error *ret_error)
@@ -65,8 +66,9 @@ static bool has_directory(const struct chubby_dir *root, const char *path)
 	return false;
 }
 
-/* Moves a dead-letter job back to its path. Workers may have passed that position, so the same
- * transaction adds an entry to the index, or checks that there is no index. */
+/* Moves a dead-letter job back to its path. Workers of release 0.5 keep an index of the jobs
+ * that they have passed, so the same transaction adds an entry to it, or checks that there is
+ * none. */
 static enum chubby_code restore_commit(struct attempt *a, const struct chubby_dir *root,
 				       struct job_id id, bool has_origin,
 				       const struct chubby_contents *contents)
@@ -74,14 +76,19 @@ static enum chubby_code restore_commit(struct attempt *a, const struct chubby_di
 	const char *queue = a->recipe->path;
 	char *dead = dead_path(queue, id.number), *origin = origin_path(queue, id.number);
 	char *batch = batch_path(queue, id.batch), *job = job_path(queue, id);
-	char *index = mem_format("%s/" INDEX_NAME, queue), *entry = NULL;
+	char *index = mem_format("%s/" INDEX_NAME, queue);
+	char *entry = mem_format("%s/due-%020d-%020" PRIu64 "-%" PRIu64 "-", index, 0, id.number,
+				 id.batch);
 	struct chubby_op ops[5] = {{.kind = CHUBBY_GUARD_ABSENT, .path = index},
 				   {.kind = CHUBBY_OP_DELETE, .path = dead}};
 	enum chubby_code code;
 	size_t count = 2;
 
 	if (has_directory(root, index))
-		ops[0] = due_entry_creation(queue, id, 0, &entry);
+		ops[0] = (struct chubby_op){.kind = CHUBBY_OP_CREATE_NUMBERED,
+					    .path = entry,
+					    .data = "\n",
+					    .size_bytes = 1};
 	if (has_origin)
 		ops[count++] = (struct chubby_op){.kind = CHUBBY_OP_DELETE, .path = origin};
 	if (!has_directory(root, batch))
@@ -188,7 +195,7 @@ static enum chubby_code job_remove(void *removal, const struct listed_job *job)
 static enum chubby_code living_remove(struct attempt *a, uint64_t number)
 {
 	struct removal r = {a, number};
-	const enum chubby_code code = queue_walk(a, job_remove, &r);
+	const enum chubby_code code = queue_walk(a, &(struct walk){job_remove, &r, false});
 
 	return code == CHUBBY_BUSY ? CHUBBY_NOT_FOUND : code;
 }

@@ -1,242 +1,91 @@
 /* The side of a queue's workers: takes a job, and finishes it or gives it back. */
 #include "recipes/queue.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
-
 #include "base/check.h"
-#include "base/clock.h"
-
-/* A failure that is further in the future shows that the cell's clock has gone back. */
-#define CLOCK_SLACK_MS 5000
 
 /* ---- taking --------------------------------------------------------------------------------- */
 
-static enum chubby_code claim_make(struct taking *t, struct chubby_job *job, const char *name)
-{
-	const char *taken = t->queue->taken_path;
-	char *path = mem_format("%s/%s", taken, name);
-	struct chubby_handle *directory = NULL;
-	enum chubby_code code = step_announce(t->attempt, job->lock, path, NULL, &job->claim);
-
-	if (code == CHUBBY_NOT_FOUND) {
-		code = step_open(t->attempt, taken, CHUBBY_READ | CHUBBY_CREATE | CHUBBY_DIRECTORY,
-				 NULL, &directory);
-		if (code == CHUBBY_OK)
-			code = step_announce(t->attempt, job->lock, path, NULL, &job->claim);
-	}
-	chubby_close_start(directory);
-	free(path);
-	return code;
-}
-
-static int by_name(const void *name, const void *entry)
-{
-	return strcmp(name, ((const struct chubby_dir_entry *)entry)->name);
-}
-
-bool taking_is_claimed(const struct taking *t, uint64_t number)
-{
-	char name[sizeof(JOB_PREFIX) + CHUBBY_NUMBER_DIGITS];
-
-	snprintf(name, sizeof(name), JOB_PREFIX "%020" PRIu64, number);
-	return t->claims.count > 0 && bsearch(name, t->claims.entries, t->claims.count,
-					      sizeof(t->claims.entries[0]), by_name) != NULL;
-}
-
-void taking_note_busy(struct taking *t, struct job_id id)
-{
-	if (!taking_is_claimed(t, id.number))
-		t->busy->needs_polling = true;
-}
-
-void taking_look_again(struct taking *t, int64_t at_ns)
-{
-	if (t->busy->again_ns == 0 || at_ns < t->busy->again_ns)
-		t->busy->again_ns = at_ns;
-}
-
-/* Pauses begin by the cell's clock, so they must end by it: that of this machine may be wrong. A
- * file that was just written shows the cell's time. */
-static enum chubby_code clock_learn(struct taking *t)
-{
-	char *path = mem_format("%s/clock", t->queue->recipe.path);
-	const struct chubby_op touch = {.kind = CHUBBY_OP_WRITE, .path = path};
-	struct chubby_contents file = {0};
-	struct chubby_handle *h = NULL;
-	struct chubby_stat stat;
-	enum chubby_code code = step_multi(t->attempt, &touch, 1);
-
-	if (code == CHUBBY_NOT_FOUND)
-		code = step_open(t->attempt, path, CHUBBY_WRITE | CHUBBY_CREATE, NULL, &h);
-	/* A full cell still accepts an ephemeral file from a worker that holds no lock. */
-	if (code == CHUBBY_STORAGE_FULL) {
-		uint64_t unique;
-
-		clock_random_bytes(&unique, sizeof(unique));
-		free(path);
-		path = mem_format("%s/clock-%016" PRIx64, t->queue->recipe.path, unique);
-		code = step_open(t->attempt, path, CHUBBY_READ | CHUBBY_CREATE | CHUBBY_EPHEMERAL,
-				 NULL, &h);
-	}
-	if (code == CHUBBY_OK)
-		code = step_read(t->attempt, path, &file, &stat);
-	if (code == CHUBBY_OK) {
-		t->cell_ahead_ms = stat.modified_unix_ms - clock_now_ns() / NS_PER_MS;
-		t->has_clock = true;
-	}
-	chubby_contents_free(&file);
-	chubby_close_start(h);
-	free(path);
-	return code;
-}
-
-enum chubby_code taking_check_due(struct taking *t, int64_t due_ms, int64_t pause_ms,
-				  int64_t *ret_horizon_ms)
-{
-	int64_t now_ns, now_ms;
-	enum chubby_code code;
-
-	if (due_ms == 0 || pause_ms == 0)
-		return CHUBBY_OK;
-	code = t->has_clock ? CHUBBY_OK : clock_learn(t);
-	if (code != CHUBBY_OK)
-		return code;
-	now_ns = clock_now_ns();
-	now_ms = now_ns / NS_PER_MS + t->cell_ahead_ms;
-	*ret_horizon_ms = now_ms + pause_ms + CLOCK_SLACK_MS;
-	if (due_ms <= now_ms || due_ms > *ret_horizon_ms)
-		return CHUBBY_OK;
-	taking_look_again(t, now_ns + (due_ms - now_ms) * NS_PER_MS);
-	return CHUBBY_BUSY;
-}
-
-enum chubby_code taking_read_retries(struct taking *t)
-{
-	if (t->has_retries)
-		return CHUBBY_OK;
-	t->has_retries = true;
-	return retries_read(t->attempt, t->queue->recipe.path, &t->retries);
-}
-
-enum chubby_code taking_schedule(struct taking *t, struct listed_job *job)
-{
-	struct tries *tries = &job->tries;
-	const bool has_crashed = tries->has_file && !tries->has_failed &&
-				 job->stat.lock_mode == CHUBBY_FREE;
-	enum chubby_code code = has_crashed || tries->has_failed ? taking_read_retries(t)
-								 : CHUBBY_OK;
-
-	if (code == CHUBBY_OK && has_crashed) {
-		char *path = job_path(t->queue->recipe.path, job->id);
-
-		code = tries_read(t->attempt, path, &tries->count);
-		free(path);
-	}
-	job->due_ms = job_due_ms(job, &t->retries);
-	return code;
-}
+/* One call of chubby_queue_take(). */
+struct taking {
+	struct cell_clock clock;
+	bool is_checked;        /* the path is known to be a directory below the root */
+	struct chubby_job *job; /* owned; the result */
+};
 
 /* Ends the try of a worker that has not done so, and applies a limit that has changed. BUSY: the
  * job pauses now, or is dead. */
-static enum chubby_code last_try_end(struct taking *t, struct chubby_job *job)
+static enum chubby_code last_try_end(struct attempt *a, struct chubby_job *job)
 {
 	struct tries *tries = &job->tries;
-	enum chubby_code code = CHUBBY_OK;
+	enum chubby_code code = tries->has_file ? tries_read(a, job->recipe.path, tries)
+						: CHUBBY_OK;
+	struct retries retries;
 
-	if (tries->has_file && !tries->has_failed)
-		code = tries_read(t->attempt, job->recipe.path, &tries->count);
 	if (code != CHUBBY_OK || tries->count == 0)
 		return code;
-	if (!retries_are_used_up(&t->retries, tries->count) &&
-	    (tries->has_failed || retries_pause_ms(&t->retries, tries->count) == 0))
-		return CHUBBY_OK;
-	code = try_fail(t->attempt, job, &t->retries);
-	return code == CHUBBY_OK || code == CHUBBY_GUARD_FAILED ? CHUBBY_BUSY : code;
+	code = retries_read(a, job->queue_path, &retries);
+	if (code != CHUBBY_OK ||
+	    (!retries_are_used_up(&retries, tries->count) &&
+	     (tries->has_failed || retries_pause_ms(&retries, tries->count) == 0)))
+		return code;
+	code = try_fail(a, job, &retries);
+	return code == CHUBBY_OK ? CHUBBY_BUSY : code;
 }
 
-static enum chubby_code job_lock(struct taking *t, const struct listed_job *listed,
-				 const char *path)
+/* Locks the job, and begins an attempt. BUSY: the job is no longer as it was offered. */
+static enum chubby_code job_begin(struct taking *t, struct attempt *a, const struct offer *offer)
 {
 	struct chubby_job *job = mem_alloc(sizeof(*job));
+	char *path = job_path(a->recipe->path, offer->node);
 	enum chubby_code code;
 
-	*job = (struct chubby_job){.queue_path = mem_strdup(t->queue->recipe.path),
-				   .id = listed->id,
-				   .tries = listed->tries};
-	recipe_init(&job->recipe, t->queue->recipe.cell, "job", path);
-	code = step_lock(t->attempt, path, 0, NULL, CHUBBY_EXCLUSIVE_MODE, &job->lock);
+	*job = (struct chubby_job){.queue_path = mem_strdup(a->recipe->path),
+				   .id = offer->node,
+				   .tries = offer->tries};
+	recipe_init(&job->recipe, a->recipe->cell, "job", path);
+	code = step_lock(a, path, 0, NULL, CHUBBY_EXCLUSIVE_MODE, &job->lock);
 	if (code == CHUBBY_OK)
-		code = step_read(t->attempt, path, &job->contents, NULL);
+		code = step_read(a, path, &job->contents, NULL);
 	if (code == CHUBBY_OK)
-		code = last_try_end(t, job);
+		code = last_try_end(a, job);
 	if (code == CHUBBY_OK)
-		code = claim_make(t, job, strrchr(path, '/') + 1);
+		code = try_begin(a, job);
+	free(path);
 	if (code == CHUBBY_OK) {
 		t->job = job;
 		return CHUBBY_OK;
 	}
 	chubby_job_free(job);
-	if (code != CHUBBY_BUSY && code != CHUBBY_LOCK_LOST)
-		return code == CHUBBY_NOT_FOUND ? CHUBBY_BUSY : code;
-	t->busy->needs_polling = true;
-	return CHUBBY_BUSY;
+	return code == CHUBBY_NOT_FOUND || code == CHUBBY_GUARD_FAILED ? CHUBBY_BUSY : code;
 }
 
-enum chubby_code taking_try(struct taking *t, const struct listed_job *listed)
+static enum chubby_code job_take(void *taking, struct attempt *a, const struct offer *offer)
 {
-	const struct tries *tries = &listed->tries;
-	enum chubby_code code = CHUBBY_OK;
-	int64_t horizon_ms;
+	const enum chubby_code code = offer->node.number != 0 ? job_begin(taking, a, offer)
+							      : CHUBBY_BUSY;
+	enum chubby_code tidied = code == CHUBBY_BUSY ? CHUBBY_OK : code;
 
-	if (listed->stat.lock_mode != CHUBBY_FREE) {
-		taking_note_busy(t, listed->id);
-		return CHUBBY_OK;
-	}
-	if (tries->has_failed && !tries->was_returned)
-		code = taking_check_due(t, listed->due_ms,
-					retries_pause_ms(&t->retries, tries->count), &horizon_ms);
-	if (code == CHUBBY_OK) {
-		char *path = job_path(t->queue->recipe.path, listed->id);
-
-		code = job_lock(t, listed, path);
-		free(path);
-	}
-	return code == CHUBBY_BUSY ? CHUBBY_OK : code;
-}
-
-static enum chubby_code look(void *taking, struct attempt *a, struct chubby_handle *directory,
-			     struct busy *busy)
-{
-	struct taking *t = taking;
-	enum chubby_code code;
-
-	t->busy = busy;
-	t->claims = (struct chubby_dir){0};
-	code = step_list_path(a, t->queue->taken_path, &t->claims);
-	if (code == CHUBBY_OK || code == CHUBBY_NOT_FOUND)
-		code = queue_look(t, directory);
-	chubby_dir_free(&t->claims);
+	/* The offer lasts only briefly, so the litter comes second. */
+	for (size_t i = 0; i < offer->litter_count && tidied == CHUBBY_OK; i++)
+		tidied = litter_remove(a, offer->litter[i]);
 	return code;
 }
 
-/* GUARD_FAILED: the job was not as it had been listed. */
-static enum chubby_code take(struct taking *t)
+static enum chubby_code job_find(void *taking, struct attempt *a, struct offer *ret_offer)
 {
-	const struct search search = {.look = look, .context = t, .nothing = "no job is free"};
-	struct chubby_handle *directory = NULL;
-	enum chubby_code code = step_directory(t->attempt, &directory);
+	struct taking *t = taking;
 
-	if (code == CHUBBY_OK)
-		code = turn_search(t->attempt, directory, &search);
+	return t->is_checked ? queue_find(a, &t->clock, ret_offer) : CHUBBY_NOT_FOUND;
+}
+
+static enum chubby_code directory_check(void *taking, struct attempt *a)
+{
+	struct taking *t = taking;
+	struct chubby_handle *directory = NULL;
+	const enum chubby_code code = step_directory(a, &directory);
+
+	t->is_checked = true;
 	chubby_close_start(directory);
-	if (code == CHUBBY_OK)
-		code = try_begin(t->attempt, t->job);
-	if (code != CHUBBY_OK) {
-		chubby_job_free(t->job);
-		t->job = NULL;
-	}
 	return code;
 }
 
@@ -244,15 +93,13 @@ enum chubby_code chubby_queue_take(struct chubby_queue *q,
 				   const struct chubby_acquire_options *options,
 				   struct chubby_job **ret_job, struct chubby_error *ret_error)
 {
+	struct taking t = {0};
+	const struct search search = {0, job_take, job_find, directory_check, &t, "no job is free"};
 	struct attempt a;
-	struct taking t = {.queue = q, .attempt = &a};
 	enum chubby_code code = attempt_begin_locking(&a, &q->recipe, options);
 
-	if (code != CHUBBY_OK)
-		return attempt_end(&a, code, ret_error);
-	do
-		code = take(&t);
-	while (code == CHUBBY_GUARD_FAILED);
+	if (code == CHUBBY_OK)
+		code = line_wait(&a, &search);
 	if (code == CHUBBY_OK)
 		*ret_job = t.job;
 	return attempt_end(&a, code, ret_error);
@@ -297,11 +144,7 @@ static enum chubby_code consume(struct chubby_job *job, struct attempt *a)
 		return attempt_fail(a, CHUBBY_LOCK_LOST,
 				    "its lock was lost before it was finished, so another worker "
 				    "may do it again");
-	if (code == CHUBBY_OK) {
-		chubby_close_start(job->claim);
-		job->claim = NULL;
-		job->is_over = true;
-	}
+	job->is_over = code == CHUBBY_OK;
 	return code;
 }
 
@@ -378,8 +221,7 @@ void chubby_job_release(struct chubby_job *job)
 	attempt_begin(&a, &job->recipe, 0);
 	(void)attempt_end(&a, fail(job, &a, NULL), NULL);
 	chubby_close(job->lock);
-	chubby_close_start(job->claim);
-	job->lock = job->claim = NULL;
+	job->lock = NULL;
 }
 
 void chubby_job_free(struct chubby_job *job)
@@ -387,7 +229,6 @@ void chubby_job_free(struct chubby_job *job)
 	if (job == NULL)
 		return;
 	chubby_close_start(job->lock);
-	chubby_close_start(job->claim);
 	chubby_contents_free(&job->contents);
 	recipe_release(&job->recipe);
 	free(job->queue_path);

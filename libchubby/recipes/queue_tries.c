@@ -7,31 +7,21 @@
 
 #include "base/check.h"
 
-/* By default a job that fails now and then is not delayed, and one that always fails lets the
- * others pass. */
-#define TRIES_WITHOUT_PAUSE 3
-#define PAUSE_FIRST_MS 1000
-#define PAUSE_LAST_MS 60000
 /* How long a take that has failed waits for the cell to undo its attempt. It covers a failover. */
 #define UNDO_MS 15000
 #define RETURNED_TEXT "returned\n"
+#define RETURNS_MAX UINT64_C(999) /* a full cell accepts only short records */
+#define TRIES_TEXT_BYTES 48
 
 /* ---- the settings --------------------------------------------------------------------------- */
 
-static bool retries_parse(const char *text, struct retries *ret_retries)
-{
-	uint64_t max_tries = 0, pause_ms = 0;
-	const char *rest = number_behind(text, "", &max_tries);
-	const bool has_pause = rest != NULL && rest[0] == ' ';
+_Static_assert(CHUBBY_QUEUE_PAUSE_DEFAULT == RETRIES_PAUSE_DEFAULT &&
+		       CHUBBY_QUEUE_MAX_PAUSE_MS == RETRIES_PAUSE_MAX_MS,
+	       "the header and the file have different pauses");
 
-	if (has_pause)
-		rest = number_behind(rest, " ", &pause_ms);
-	if (rest == NULL || (rest[0] != '\0' && rest[0] != '\n') || max_tries > UINT32_MAX ||
-	    pause_ms > CHUBBY_QUEUE_MAX_PAUSE_MS)
-		return false;
-	ret_retries->max_tries = (uint32_t)max_tries;
-	ret_retries->pause_ms = has_pause ? (int64_t)pause_ms : CHUBBY_QUEUE_PAUSE_DEFAULT;
-	return true;
+static struct bytes contents_view(const struct chubby_contents *file)
+{
+	return (struct bytes){(const uint8_t *)file->data, file->size_bytes};
 }
 
 enum chubby_code retries_read(struct attempt *a, const char *queue, struct retries *ret_retries)
@@ -43,7 +33,7 @@ enum chubby_code retries_read(struct attempt *a, const char *queue, struct retri
 	if (code == CHUBBY_NOT_FOUND) {
 		*ret_retries = (struct retries){.pause_ms = CHUBBY_QUEUE_PAUSE_DEFAULT};
 		code = CHUBBY_OK;
-	} else if (code == CHUBBY_OK && !retries_parse(file.data, ret_retries)) {
+	} else if (code == CHUBBY_OK && !retries_parse(contents_view(&file), ret_retries)) {
 		code = attempt_fail(
 			a, CHUBBY_INVALID_ARGUMENT,
 			"the file \"retries\" of the queue has no valid settings: remove it");
@@ -51,43 +41,6 @@ enum chubby_code retries_read(struct attempt *a, const char *queue, struct retri
 	chubby_contents_free(&file);
 	free(path);
 	return code;
-}
-
-bool retries_are_used_up(const struct retries *r, uint64_t count)
-{
-	return r->max_tries != 0 && count >= r->max_tries;
-}
-
-int64_t retries_pause_ms(const struct retries *r, uint64_t count)
-{
-	int64_t pause_ms = PAUSE_FIRST_MS;
-
-	if (r->pause_ms != CHUBBY_QUEUE_PAUSE_DEFAULT)
-		return r->pause_ms;
-	if (count < TRIES_WITHOUT_PAUSE)
-		return 0;
-	for (; count > TRIES_WITHOUT_PAUSE && pause_ms < PAUSE_LAST_MS; count--)
-		pause_ms *= 2;
-	return pause_ms < PAUSE_LAST_MS ? pause_ms : PAUSE_LAST_MS;
-}
-
-int64_t job_due_ms(const struct listed_job *job, const struct retries *r)
-{
-	const struct tries *t = &job->tries;
-	const int64_t pause_ms = retries_pause_ms(r, t->count);
-	/* A new job's instance is its number, or the next one if its batch was created with it. */
-	const bool was_restored = job->stat.instance - 1 > job->id.number;
-
-	if (retries_are_used_up(r, t->count) || t->was_returned)
-		return 0;
-	/* Even without a backoff, a job that keeps failing must let the others pass. */
-	if (t->count >= TRIES_WITHOUT_PAUSE || (t->count > 0 && pause_ms > 0)) {
-		if (t->has_failed)
-			return t->failed_unix_ms + pause_ms;
-		/* After a crash, the backoff starts when the next worker records the failure. */
-		return pause_ms > 0 ? 0 : t->begun_unix_ms;
-	}
-	return was_restored ? job->stat.created_unix_ms : 0;
 }
 
 static enum chubby_code directory_ensure(struct attempt *a, const char *queue, const char *name)
@@ -183,22 +136,40 @@ enum chubby_code number_file_read(struct attempt *a, const char *path, uint64_t 
 	return CHUBBY_OK;
 }
 
-enum chubby_code tries_read(struct attempt *a, const char *job, uint64_t *ret_count)
+enum chubby_code tries_read(struct attempt *a, const char *job, struct tries *tries)
 {
 	char *path = mem_format("%s" TRIES_SUFFIX, job);
-	const enum chubby_code code = number_file_read(a, path, ret_count);
+	struct chubby_contents file = {0};
+	const enum chubby_code code = step_read(a, path, &file, NULL);
 
+	tries_note_contents(tries, contents_view(&file));
+	chubby_contents_free(&file);
 	free(path);
-	return code;
+	return code == CHUBBY_NOT_FOUND ? CHUBBY_OK : code;
 }
 
 enum chubby_code chubby_queue_get_tries(struct chubby_queue *q, const char *path,
 					uint64_t *ret_tries, struct chubby_error *ret_error)
 {
+	struct tries tries = {0};
+	enum chubby_code code;
 	struct attempt a;
 
 	attempt_begin(&a, &q->recipe, -1);
-	return attempt_end(&a, tries_read(&a, path, ret_tries), ret_error);
+	code = tries_read(&a, path, &tries);
+	if (code == CHUBBY_OK)
+		*ret_tries = tries.count;
+	return attempt_end(&a, code, ret_error);
+}
+
+/* The number of returns follows only if there was one. Earlier releases ignore it. */
+static void tries_format(uint64_t count, uint64_t returns, char ret_text[TRIES_TEXT_BYTES])
+{
+	if (returns == 0)
+		snprintf(ret_text, TRIES_TEXT_BYTES, "%" PRIu64 "\n", count);
+	else
+		snprintf(ret_text, TRIES_TEXT_BYTES, "%" PRIu64 " %" PRIu64 "\n", count,
+			 returns < RETURNS_MAX ? returns : RETURNS_MAX);
 }
 
 /* One multi that changes a job. */
@@ -260,11 +231,11 @@ static enum chubby_code count_restore(struct attempt *a, const struct chubby_job
 	char *failed = mem_format("%s" FAILED_SUFFIX "%" PRIu64, job->recipe.path, count);
 	enum chubby_code code;
 	struct change c;
-	char text[24];
+	char text[TRIES_TEXT_BYTES];
 
-	snprintf(text, sizeof(text), "%" PRIu64 "\n", count);
+	tries_format(count, job->tries.returns, text);
 	change_begin(&c, job);
-	if (count == 0)
+	if (count == 0 && job->tries.returns == 0)
 		change_add(&c, CHUBBY_OP_DELETE, c.tries, NULL, 0);
 	else
 		change_add(&c, CHUBBY_OP_WRITE, c.tries, text, strlen(text));
@@ -275,12 +246,18 @@ static enum chubby_code count_restore(struct attempt *a, const struct chubby_job
 	return code;
 }
 
-enum chubby_code try_return(struct attempt *a, struct chubby_job *job)
+static enum chubby_code attempt_restore(struct attempt *a, const struct chubby_job *job)
 {
 	const enum chubby_code code = count_restore(a, job, true);
 
 	/* In a full cell the job repeats its last backoff, but still regains the attempt. */
 	return code == CHUBBY_STORAGE_FULL ? count_restore(a, job, false) : code;
+}
+
+enum chubby_code try_return(struct attempt *a, struct chubby_job *job)
+{
+	job->tries.returns++;
+	return attempt_restore(a, job);
 }
 
 /* Undoes an attempt that the cell may have counted. If it has not, the count stays as it is. The
@@ -290,17 +267,19 @@ static void try_undo(struct chubby_job *job)
 	struct attempt a;
 
 	attempt_begin(&a, &job->recipe, UNDO_MS);
-	(void)attempt_end(&a, try_return(&a, job), NULL);
+	(void)attempt_end(&a, attempt_restore(&a, job), NULL);
 }
 
 enum chubby_code try_begin(struct attempt *a, struct chubby_job *job)
 {
-	const struct tries next = {.count = job->tries.count + 1, .has_file = true};
+	const struct tries next = {.count = job->tries.count + 1,
+				   .returns = job->tries.returns,
+				   .has_file = true};
 	enum chubby_code code;
 	struct change c;
-	char text[24];
+	char text[TRIES_TEXT_BYTES];
 
-	snprintf(text, sizeof(text), "%" PRIu64 "\n", next.count);
+	tries_format(next.count, next.returns, text);
 	change_begin(&c, job);
 	change_add(&c, job->tries.has_file ? CHUBBY_OP_WRITE : CHUBBY_OP_CREATE, c.tries, text,
 		   strlen(text));

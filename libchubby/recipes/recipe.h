@@ -5,7 +5,7 @@
  *   recipe    what an object of the application keeps between its calls
  *   attempt   one call of the application, with its deadline and its error
  *   step      a request that the cell answers at once (steps.c)
- *   wait      a request that the cell holds until another client does something (steps.c, turn.c)
+ *   wait      a request that the cell holds until another client does something (steps.c, line.c)
  *
  * Another thread can end every step and every wait, by recipe_cancel(). A function that fails
  * leaves its sentence in the attempt.
@@ -15,6 +15,7 @@
 
 #include <pthread.h>
 
+#include "api/offer.h"
 #include "base/time.h"
 #include "chubby.h"
 
@@ -31,15 +32,11 @@ struct recipe {
 	struct chubby_call *call; /* guarded by the mutex; the one that the attempt waits for */
 };
 
-/* In a dry run, step_lock() locks nothing: it sets DRY_RUN_STOPPED and returns CANCELLED. */
-enum dry_run { DRY_RUN_OFF, DRY_RUN_ON, DRY_RUN_STOPPED };
-
 struct attempt {
 	struct recipe *recipe;
 	int64_t until_ns;    /* the end of the waits; TIME_NEVER: they have none */
 	bool is_try;         /* the application does not want to wait */
 	bool ignores_cancel; /* the attempt is undoing something */
-	enum dry_run dry_run;
 	int64_t lock_delay_ms;
 	int cancel_state; /* of the thread, before the attempt */
 	struct chubby_error error;
@@ -106,6 +103,9 @@ STEP step_check(struct attempt *a, const char *sequencer, uint64_t *ret_token);
 /* Opens a node and takes its lock, with the attempt's lock-delay. BUSY: it is not free. */
 STEP step_lock(struct attempt *a, const char *path, int flags, const char *initial,
 	       enum chubby_mode mode, struct chubby_handle **ret_handle);
+/* Does the same for an exclusive lock with one request, and creates the file if it is missing. It
+ * is also BUSY if the attempt has the time to ask again after a failover. */
+STEP step_open_locked(struct attempt *a, const char *path, struct chubby_handle **ret_handle);
 /* Makes an ephemeral file that shows to watchers that `holder` has its lock: no event tells that a
  * lock became free, but one tells that this file is gone. The file of an earlier holder is removed.
  * LOCK_LOST: `holder` has lost its lock. */
@@ -116,25 +116,22 @@ STEP wait_lock(struct attempt *a, struct chubby_handle *handle, int64_t lock_del
 /* Waits until the file at `path` may have changed after the revision `*after`, and advances it. */
 STEP wait_change(struct attempt *a, const char *path, uint64_t *after);
 
-/* ---- turn.c ---- */
+/* ---- line.c ---- */
 
-/* When to repeat a search that has found nothing, other than after a change. */
-struct busy {
-	bool needs_polling; /* a lock may become free without an event */
-	int64_t again_ns;   /* when to look again in any case; 0: never */
-};
-
-/* The nodes that a recipe looks for in its directory. */
+/* The nodes that a recipe waits for in its directory. Each function gets `context`. */
 struct search {
-	/* Takes one of the nodes, or returns BUSY and fills in `busy`.
-	 * It must lock by step_lock(), for dry runs. Several clients may run it at once. */
-	enum chubby_code (*look)(void *context, struct attempt *a, struct chubby_handle *directory,
-				 struct busy *busy);
+	uint32_t slots; /* the count that the user names; 0: the nodes are jobs */
+	/* Takes the offered node. BUSY: there is none, or another client was faster. */
+	enum chubby_code (*take)(void *context, struct attempt *a, const struct offer *offer);
+	/* Does the work of a master that is too old to make offers. */
+	enum chubby_code (*find)(void *context, struct attempt *a, struct offer *ret_offer);
+	/* Creates the recipe's nodes, or explains why the master does not recognize them. */
+	enum chubby_code (*check)(void *context, struct attempt *a);
 	void *context;
-	const char *nothing; /* the sentence if the search finds nothing */
+	const char *nothing; /* the sentence if nothing is free */
 };
-/* Waits for this client's turn, and then looks until it has a node. */
-STEP turn_search(struct attempt *a, struct chubby_handle *directory, const struct search *s);
+/* Waits for this client's turn, until it has taken a node. */
+STEP line_wait(struct attempt *a, const struct search *s);
 
 #undef STEP
 

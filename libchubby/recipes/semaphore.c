@@ -7,9 +7,9 @@
  * slot is taken, and a user that has got a slot reads the number once more.
  *
  * A file that was written after its creation has been resized. Then its number counts, whatever a
- * user names. Slots beyond it may still be taken, so a user that has got a slot also counts the
- * taken ones. Earlier versions do not count. They are refused while such slots are taken, since the
- * file is then closed: it reads "0 then N". test/model/slots.c checks these rules.
+ * user names. After a reduction, slots beyond it may still be taken. The file is then closed: it
+ * reads "0 then N", and a user that has got a slot also counts the taken ones. Earlier versions do
+ * not count, and cannot read a closed file. test/model/slots.c checks these rules.
  */
 #include "recipes/recipe.h"
 
@@ -20,9 +20,6 @@
 #include "base/check.h"
 #include "support/error_report.h"
 #include "api/owner.h"
-
-#define SLOT_PREFIX "slot-"
-#define CLOSED_PREFIX "0 then "
 
 /* The contents of the file "slots". */
 struct number {
@@ -92,34 +89,23 @@ enum chubby_code chubby_semaphore_set_owner(struct chubby_semaphore *s, const ch
 
 /* ---- the files ------------------------------------------------------------------------------ */
 
-/* Returns the number of a slot's file; 0 if the entry is something else. */
-static uint64_t slot_of(const struct chubby_dir_entry *e)
-{
-	uint64_t slot = 0;
-	const char *rest = number_behind(e->name, SLOT_PREFIX, &slot);
-
-	return rest != NULL && rest[0] == '\0' ? slot : 0;
-}
-
-static enum chubby_code usage_read(struct attempt *a, struct chubby_handle *directory,
-				   struct usage *ret_usage)
+static enum chubby_code usage_read(struct attempt *a, struct usage *ret_usage)
 {
 	struct usage u = {0};
 	struct chubby_dir dir;
-	enum chubby_code code = step_list(a, directory, &dir);
+	enum chubby_code code = step_list_path(a, a->recipe->path, &dir);
 
 	if (code != CHUBBY_OK)
 		return code;
 	for (size_t i = 0; i < dir.count; i++) {
 		const struct chubby_dir_entry *e = &dir.entries[i];
-		const uint64_t slot = slot_of(e);
+		const uint64_t slot = slot_of_name(bytes_of_text(e->name));
 
 		u.has_shards |= strcmp(e->name, "shards") == 0;
 		u.has_members |= strcmp(e->name, "members") == 0;
 		if (strcmp(e->name, "slots") == 0)
 			u.generation = e->stat.contents_generation;
-		if (slot < 1 || slot > CHUBBY_SEMAPHORE_MAX_SLOTS ||
-		    e->stat.lock_mode == CHUBBY_FREE || u.is_taken[slot])
+		if (slot == 0 || e->stat.lock_mode == CHUBBY_FREE || u.is_taken[slot])
 			continue;
 		u.is_taken[slot] = true;
 		u.taken++;
@@ -134,23 +120,22 @@ static enum chubby_code number_read(struct chubby_semaphore *s, struct attempt *
 {
 	struct chubby_contents file;
 	struct chubby_stat stat;
-	struct number n = {0};
+	struct slot_count count;
 	enum chubby_code code = step_read(a, s->slots_path, &file, &stat);
+	bool is_valid;
 
 	if (code != CHUBBY_OK)
 		return code;
-	n.generation = stat.contents_generation;
-	n.is_resized = stat.contents_generation != stat.instance;
-	n.is_closed = number_behind(file.data, CLOSED_PREFIX, &n.slots) != NULL;
-	if (!n.is_closed)
-		(void)number_behind(file.data, "", &n.slots);
+	is_valid = slot_count_parse((struct bytes){(const uint8_t *)file.data, file.size_bytes},
+				    &count);
 	chubby_contents_free(&file);
-	if (n.slots < 1 || n.slots > CHUBBY_SEMAPHORE_MAX_SLOTS)
+	if (!is_valid)
 		return attempt_fail(a, CHUBBY_INVALID_ARGUMENT,
 				    "its file \"slots\" holds no number from 1 to %d: take another "
 				    "path",
 				    CHUBBY_SEMAPHORE_MAX_SLOTS);
-	s->number = n;
+	s->number = (struct number){count.slots, stat.contents_generation,
+				    stat.contents_generation != stat.instance, count.is_closed};
 	return CHUBBY_OK;
 }
 
@@ -165,7 +150,7 @@ static enum chubby_code number_write(struct chubby_semaphore *s, struct attempt 
 			       .data = text};
 
 	op.size_bytes = (size_t)snprintf(text, sizeof(text), "%s%" PRIu64 "\n",
-					 is_closed ? CLOSED_PREFIX : "", slots);
+					 is_closed ? SLOTS_CLOSED_PREFIX : "", slots);
 	return step_multi(a, &op, 1);
 }
 
@@ -182,8 +167,9 @@ static enum chubby_code number_reopen(struct chubby_semaphore *s, struct attempt
 }
 
 /* Reads the number, and refuses this user if it should have named it. */
-static enum chubby_code number_check(struct chubby_semaphore *s, struct attempt *a)
+static enum chubby_code number_check(void *semaphore, struct attempt *a)
 {
+	struct chubby_semaphore *s = semaphore;
 	enum chubby_code code = number_read(s, a);
 
 	if (code == CHUBBY_NOT_FOUND)
@@ -200,17 +186,20 @@ static enum chubby_code number_check(struct chubby_semaphore *s, struct attempt 
 
 /* Locks the file with the number, so that it stays. It is not made anew while a slot is taken:
  * nobody knows then which number the user of that slot relies on. */
-static enum chubby_code number_lock(struct chubby_semaphore *s, struct attempt *a,
-				    struct chubby_handle *directory, uint32_t initial,
+static enum chubby_code number_lock(struct chubby_semaphore *s, struct attempt *a, uint32_t initial,
 				    struct chubby_handle **ret_handle)
 {
 	enum chubby_code code = step_lock(a, s->slots_path, 0, NULL, CHUBBY_SHARED, ret_handle);
+	struct chubby_handle *directory = NULL;
 	struct usage u;
 	char text[16];
 
-	if (code != CHUBBY_NOT_FOUND)
+	if (code != CHUBBY_NOT_FOUND && code != CHUBBY_NOT_DIRECTORY)
 		return code;
-	code = usage_read(a, directory, &u);
+	code = step_directory(a, &directory);
+	chubby_close_start(directory);
+	if (code == CHUBBY_OK)
+		code = usage_read(a, &u);
 	if (code != CHUBBY_OK)
 		return code;
 	if (u.has_shards && u.has_members)
@@ -230,15 +219,13 @@ static enum chubby_code number_lock(struct chubby_semaphore *s, struct attempt *
 
 /* Decides whether the user that has locked this slot may enter. Of all who are inside, the one that
  * has read the number last has seen the slots of all others. BUSY: it may not. */
-static enum chubby_code admit(struct chubby_semaphore *s, struct attempt *a,
-			      struct chubby_handle *directory, uint32_t slot)
+static enum chubby_code admit(struct chubby_semaphore *s, struct attempt *a, uint64_t slot)
 {
 	enum chubby_code code = number_check(s, a);
-	struct usage u;
+	struct usage u = {0};
 
-	if (code != CHUBBY_OK || !s->number.is_resized)
-		return code;
-	code = usage_read(a, directory, &u);
+	if (code == CHUBBY_OK && s->number.is_closed)
+		code = usage_read(a, &u);
 	if (code != CHUBBY_OK)
 		return code;
 	if (slot > s->number.slots || u.taken > s->number.slots)
@@ -246,43 +233,25 @@ static enum chubby_code admit(struct chubby_semaphore *s, struct attempt *a,
 	return number_reopen(s, a, &u);
 }
 
-static enum chubby_code look(void *semaphore, struct attempt *a, struct chubby_handle *directory,
-			     struct busy *busy)
+static enum chubby_code slot_find(void *semaphore, struct attempt *a, struct offer *ret_offer)
 {
 	struct chubby_semaphore *s = semaphore;
 	struct usage u;
-	enum chubby_code code = usage_read(a, directory, &u);
+	enum chubby_code code = usage_read(a, &u);
+	uint32_t slot = 1;
 
-	if (code == CHUBBY_OK && u.generation != s->number.generation)
+	if (code == CHUBBY_OK && (u.generation == 0 || u.generation != s->number.generation))
 		code = number_check(s, a);
-	if (code != CHUBBY_OK)
+	if (code != CHUBBY_OK || u.taken >= s->number.slots)
 		return code;
-	code = CHUBBY_BUSY;
-	for (uint32_t slot = 1; slot <= CHUBBY_SEMAPHORE_MAX_SLOTS && code == CHUBBY_BUSY; slot++) {
-		char *path;
-
-		if (!u.is_taken[slot] && (slot > s->number.slots || u.taken >= s->number.slots))
-			continue;
-		path = mem_format("%s/" SLOT_PREFIX "%" PRIu32, s->recipe.path, slot);
-		if (!u.is_taken[slot])
-			code = step_lock(a, path, CHUBBY_CREATE, NULL, CHUBBY_EXCLUSIVE_MODE,
-					 &s->lock);
-		if (code == CHUBBY_OK)
-			code = admit(s, a, directory, slot);
-		if (code == CHUBBY_OK) {
-			s->slot = slot;
-		} else {
-			busy->needs_polling = true;
-			chubby_close_start(s->lock);
-			s->lock = NULL;
-		}
-		free(path);
-	}
-	return code;
+	while (u.is_taken[slot])
+		slot++;
+	ret_offer->node.number = slot;
+	return CHUBBY_OK;
 }
 
-/* Creates an ephemeral file, whose deletion tells the waiters that the slot is free. The result
- * does not matter, because waiters also poll. */
+/* Creates an ephemeral file, whose deletion tells the waiters outside the master's line that the
+ * slot is free. The result does not matter, because they also poll. */
 static void claim_start(struct chubby_semaphore *s)
 {
 	char *path = mem_format("%s/held-%" PRIu64, s->recipe.path, chubby_token(s->lock));
@@ -293,26 +262,44 @@ static void claim_start(struct chubby_semaphore *s)
 	free(path);
 }
 
+static enum chubby_code slot_take(void *semaphore, struct attempt *a, const struct offer *offer)
+{
+	struct chubby_semaphore *s = semaphore;
+	const uint64_t slot = offer->node.number;
+	enum chubby_code code;
+	char *path;
+
+	if (slot == 0)
+		return CHUBBY_BUSY;
+	path = mem_format("%s/" SLOT_PREFIX "%" PRIu64, s->recipe.path, slot);
+	code = step_open_locked(a, path, &s->lock);
+	free(path);
+	if (code == CHUBBY_OK)
+		code = admit(s, a, slot);
+	if (code != CHUBBY_OK) {
+		chubby_close_start(s->lock);
+		s->lock = NULL;
+		return code;
+	}
+	s->slot = (uint32_t)slot;
+	if (offer->has_older_waiters)
+		claim_start(s);
+	return CHUBBY_OK;
+}
+
 static enum chubby_code enter(struct chubby_semaphore *s, struct attempt *a)
 {
-	const struct search search = {.look = look, .context = s, .nothing = "all slots are taken"};
-	struct chubby_handle *directory = NULL;
+	const struct search search = {s->slots,     slot_take, slot_find,
+				      number_check, s,         "all slots are taken"};
 	enum chubby_code code;
 
 	if (s->lock != NULL)
 		return attempt_fail(a, CHUBBY_ALREADY_HELD,
 				    "this object has a slot already: release it first, or make "
 				    "another object for a second slot");
-	code = step_directory(a, &directory);
+	code = number_lock(s, a, s->slots, &s->agreement);
 	if (code == CHUBBY_OK)
-		code = number_lock(s, a, directory, s->slots, &s->agreement);
-	if (code == CHUBBY_OK)
-		code = number_check(s, a);
-	if (code == CHUBBY_OK)
-		code = turn_search(a, directory, &search);
-	if (code == CHUBBY_OK)
-		claim_start(s);
-	chubby_close_start(directory);
+		code = line_wait(a, &search);
 	if (code != CHUBBY_OK) {
 		chubby_close_start(s->agreement);
 		s->agreement = NULL;
@@ -371,8 +358,7 @@ void chubby_semaphore_free(struct chubby_semaphore *s)
 
 /* ---- the number of slots -------------------------------------------------------------------- */
 
-static enum chubby_code resize(struct chubby_semaphore *s, struct attempt *a,
-			       struct chubby_handle *directory, uint32_t slots)
+static enum chubby_code resize(struct chubby_semaphore *s, struct attempt *a, uint32_t slots)
 {
 	enum chubby_code code;
 	struct usage u;
@@ -386,34 +372,30 @@ static enum chubby_code resize(struct chubby_semaphore *s, struct attempt *a,
 	if (code == CHUBBY_OK)
 		code = number_read(s, a);
 	if (code == CHUBBY_OK)
-		code = usage_read(a, directory, &u);
+		code = usage_read(a, &u);
 	return code == CHUBBY_OK ? number_reopen(s, a, &u) : code;
 }
 
 enum chubby_code chubby_semaphore_resize(struct chubby_semaphore *s, uint32_t slots,
 					 struct chubby_error *ret_error)
 {
-	struct chubby_handle *directory = NULL, *agreement = NULL;
+	struct chubby_handle *agreement = NULL;
 	enum chubby_code code = slots_check(s->recipe.path, slots, ret_error);
 	struct attempt a;
 
 	if (code != CHUBBY_OK)
 		return code;
 	attempt_begin(&a, &s->recipe, -1);
-	code = step_directory(&a, &directory);
+	code = number_lock(s, &a, slots, &agreement);
 	if (code == CHUBBY_OK)
-		code = number_lock(s, &a, directory, slots, &agreement);
-	if (code == CHUBBY_OK)
-		code = resize(s, &a, directory, slots);
+		code = resize(s, &a, slots);
 	chubby_close_start(agreement);
-	chubby_close_start(directory);
 	return attempt_end(&a, code, ret_error);
 }
 
 enum chubby_code chubby_semaphore_get_usage(struct chubby_semaphore *s, uint32_t *ret_slots,
 					    uint32_t *ret_taken, struct chubby_error *ret_error)
 {
-	struct chubby_handle *directory = NULL;
 	enum chubby_code code;
 	struct attempt a;
 	struct usage u;
@@ -421,13 +403,10 @@ enum chubby_code chubby_semaphore_get_usage(struct chubby_semaphore *s, uint32_t
 	attempt_begin(&a, &s->recipe, -1);
 	code = number_read(s, &a);
 	if (code == CHUBBY_OK)
-		code = step_open(&a, s->recipe.path, CHUBBY_READ, NULL, &directory);
-	if (code == CHUBBY_OK)
-		code = usage_read(&a, directory, &u);
+		code = usage_read(&a, &u);
 	if (code == CHUBBY_OK) {
 		*ret_slots = (uint32_t)s->number.slots;
 		*ret_taken = u.taken;
 	}
-	chubby_close_start(directory);
 	return attempt_end(&a, code, ret_error);
 }

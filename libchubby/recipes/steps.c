@@ -179,10 +179,6 @@ enum chubby_code step_lock(struct attempt *a, const char *path, int flags, const
 	struct chubby_handle *h;
 	enum chubby_code code;
 
-	if (a->dry_run != DRY_RUN_OFF) {
-		a->dry_run = DRY_RUN_STOPPED;
-		return CHUBBY_CANCELLED;
-	}
 	do {
 		code = step_open(a, path, flags | CHUBBY_READ | CHUBBY_WRITE, initial, &h);
 		if (code != CHUBBY_OK)
@@ -194,6 +190,22 @@ enum chubby_code step_lock(struct attempt *a, const char *path, int flags, const
 			chubby_close_start(h);
 	} while (is_worth_repeating(a, code));
 	return code;
+}
+
+enum chubby_code step_open_locked(struct attempt *a, const char *path,
+				  struct chubby_handle **ret_handle)
+{
+	const struct chubby_acquire_options o = {.wait_ms = -1, .lock_delay_ms = a->lock_delay_ms};
+	struct chubby_call *call;
+	enum chubby_code code;
+
+	code = chubby_open_locked_start(a->recipe->cell, path, a->recipe->owner, &o, NULL, NULL,
+					&call, &a->error);
+	if (code == CHUBBY_OK)
+		code = attempt_step(a, call);
+	if (code == CHUBBY_OK)
+		code = chubby_open_locked_finish(call, ret_handle, &a->error);
+	return is_worth_repeating(a, code) ? CHUBBY_BUSY : code;
 }
 
 enum chubby_code wait_lock(struct attempt *a, struct chubby_handle *h, int64_t lock_delay_ms)

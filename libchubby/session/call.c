@@ -4,6 +4,7 @@
 #include "session/calls.h"
 #include "session/claim.h"
 #include "session/ephemeral.h"
+#include "session/offer.h"
 #include "session/search.h"
 
 #define COME_BACK_NS (50 * NS_PER_MS)
@@ -145,7 +146,7 @@ void session_cancel(struct session *s, int64_t now_ns, uint64_t call)
 	c = call_find(s, call);
 	if (c == NULL || !c->caller_waits)
 		return;
-	if (c->state == CALL_HELD && !call_is_about_claim(c))
+	if (c->state == CALL_HELD && watch_is_held(c))
 		s->dropped_watches++;
 	call_abandon(s, c, ERROR_CANCELLED, "the application asked for that");
 	if (s->dropped_watches >= SESSION_DROPPED_WATCHES_MAX) {
@@ -180,7 +181,7 @@ static void call_send(struct session *s, struct call *c)
 	if (call_is_about_claim(c))
 		claim_call_place(s, c);
 	else
-		call_place(s, c, watch_is_held(c) ? CALL_HELD : CALL_SENT);
+		call_place(s, c, watch_is_held(c) || call_wants_offer(c) ? CALL_HELD : CALL_SENT);
 	c->sent_ns = s->now_ns;
 	c->sent_count++;
 	c->cache_drops = s->cache.drops;
@@ -190,6 +191,8 @@ static void call_send(struct session *s, struct call *c)
 	c->request.lowest_unanswered = s->lowest_number;
 	if (ephemeral_is_opening(c))
 		ephemeral_send_open(s, c);
+	else if (call_wants_offer(c))
+		offer_send(s, c);
 	else
 		link_send(s, c->id, &c->request);
 }

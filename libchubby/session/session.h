@@ -188,7 +188,9 @@ struct session_request {
 	/* An ACQUIRE without a handle takes the ephemeral lock of this path, which is copied, under
 	 * a new `handle_number`. Its result is that of an OPEN, with a grant. */
 	struct bytes ephemeral_path;
-	/* Unless it is 0, this replaces `deadline_ns` once the cell has queued an ACQUIRE. */
+	bool keeps_node; /* with that path: a new node is persistent, and the handle may read it */
+	/* Unless it is 0, this replaces `deadline_ns` once the cell has queued an ACQUIRE.
+	 * offer.h describes its meaning for an OFFER. */
 	int64_t wait_until_ns;
 	/* A CLOSE that releases a lock. It succeeds only if the cell answers within the session. */
 	bool unlocks;

@@ -14,6 +14,7 @@
  */
 #include "session/calls.h"
 #include "session/claim.h"
+#include "session/offer.h"
 
 #include <string.h>
 #include <utlist.h>
@@ -407,6 +408,8 @@ void call_abandon(struct session *s, struct call *c, enum error e, const char *t
 		claim_call_abandon(s, c, e, text);
 		return;
 	}
+	if (call_wants_offer(c))
+		offer_abandon(s, c);
 	if (c->request.kind == MESSAGE_RELEASE && c->sent_count > 0) {
 		release_abandon(s, c, &r);
 		return;

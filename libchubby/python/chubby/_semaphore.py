@@ -3,21 +3,25 @@ from __future__ import annotations
 
 import contextlib
 import re
+import time
 from typing import NamedTuple
 
 from . import _c_recipes as c_recipes
 from . import _native as n
 from . import _nodes as nodes
 from ._arguments import Path, Seconds
-from ._attempt import Attempt, Call
-from ._errors import Code, GenerationMismatch, InvalidArgument, LockLost, NotFound, error_of
-from ._grant import Grant, try_lock, wait_for_lock
-from ._handle import Handle
+from ._attempt import Attempt, Call, TimeIsOver
+from ._errors import (ChubbyError, Code, GenerationMismatch, InvalidArgument, LockLost, NotFound,
+                      error_of)
+from ._grant import Grant, wait_for_lock
+from ._handle import Handle, close_collected
 from ._holder import Source, closed_on_failure
 from ._native import lib
 from ._session import checked
 from ._throttle import throttled
-from ._turn import Search
+
+# With an older master, a waiter polls with this backoff, in seconds.
+_POLL_MIN, _POLL_MAX = 0.01, 0.5
 
 
 class _Number(NamedTuple):
@@ -44,6 +48,31 @@ async def _read_number(a: Attempt, path: str) -> _Number:
     return _Number(int(found[2]), stat.version, stat.version != stat.instance, bool(found[1]))
 
 
+class _Changes:
+    """Waits for a change below a directory, or for the time of the next poll."""
+
+    def __init__(self, path: str) -> None:
+        self._path, self._after, self._poll = path, 0, _POLL_MIN
+        self._call: Call | None = None
+
+    async def wait(self, a: Attempt) -> None:
+        if self._call is None:
+            self._call = Call(a.session, a.wake)
+            self._call.start(lib.chubby_changes_start, a.session.cell, n.encode(self._path),
+                             n.WATCH_BELOW, self._after)
+        until = min(time.monotonic() + self._poll, a.deadline)
+        self._poll = min(2 * self._poll, _POLL_MAX)
+        if await a.until(self._call.is_done, until):
+            changes = n.Changes()
+            self._call.finish(lib.chubby_changes_finish, changes)
+            self._call, self._after, self._poll = None, changes.revision, _POLL_MIN
+            lib.chubby_changes_free(changes)
+
+    def close(self) -> None:
+        if self._call is not None:
+            self._call.discard()
+
+
 class Slots(Source):
     def __init__(self, path: Path, identifier: str, lock_delay: Seconds, count: int) -> None:
         self._count = self._latest_count = _checked_count(count)
@@ -61,23 +90,27 @@ class Slots(Source):
         return await throttled(a, (self.key, self._count), lambda: self._obtain(a), Grant.close)
 
     async def _obtain(self, a: Attempt) -> Grant:
-        with await nodes.open_recipe(a, self.path) as directory:
-            agreement = await self._open_number(a, directory)
-            with closed_on_failure(agreement):
-                # While anybody holds this lock, the file with the number cannot be removed.
-                await wait_for_lock(a, agreement, n.SHARED, 0)
-                grant = await self._search(a, directory, await self._check_number(a))
-                grant.others.append(agreement)
-                return grant
+        agreement = await self._open_number(a)
+        with closed_on_failure(agreement):
+            self.name(agreement)
+            # While anybody holds this lock, the file with the number cannot be removed.
+            await wait_for_lock(a, agreement, n.SHARED, 0)
+            grant = await self._wait_in_line(a)
+            grant.others.append(agreement)
+            return grant
 
     def take_back(self, handle: Handle) -> None:
         handle.close()
 
-    async def _open_number(self, a: Attempt, directory: Handle) -> Handle:
+    async def _open_number(self, a: Attempt) -> Handle:
         path = f"{self.path}/slots"
-        with contextlib.suppress(NotFound):
+        try:
             return await Handle.open(a, path, n.WRITE)
-        entries = await nodes.entries(a, directory)
+        except ChubbyError as error:
+            if error.code not in (Code.NOT_FOUND, Code.NOT_DIRECTORY):
+                raise
+        with await nodes.open_recipe(a, self.path) as directory:
+            entries = await nodes.entries(a, directory)
         if "slots" not in entries and _taken(entries):
             raise error_of(Code.LOCK_HELD, f"{path} was removed while a slot is in use: try again "
                            "when all slots are free.")
@@ -94,47 +127,81 @@ class Slots(Source):
                 "must name the same number. resize() changes it.")
         return number
 
-    async def _search(self, a: Attempt, directory: Handle, number: _Number) -> Grant:
-        async def take() -> Grant | None:
-            return await self._take_free(a, directory, number)
+    async def _wait_in_line(self, a: Attempt) -> Grant:
+        """Tries the slots that the master offers, as recipes/line.c in the C library does."""
+        arrival, misses = time.monotonic(), 0
+        with contextlib.closing(_Changes(self.path)) as changes:
+            while True:
+                # A waiter that has no time left for its turn still takes what is free.
+                waits = a.wait_ms() >= 0
+                try:
+                    slot, is_watched = await self._offer(a, waits, arrival, misses)
+                except TimeIsOver:
+                    continue
+                except NotFound:
+                    await self._check_number(a)
+                    continue
+                except ChubbyError as error:
+                    if error.code is not Code.UNIMPLEMENTED:
+                        raise
+                    slot, is_watched = await self._find_free(a), True
+                    if waits and not slot:
+                        await changes.wait(a)
+                if slot and (grant := await self._take(a, slot, is_watched)):
+                    return grant
+                if not slot and not waits:
+                    raise TimeIsOver
+                misses += bool(slot)
 
-        async def peek() -> bool:
-            return bool(await self._free_slots(a, directory, number))
+    def _owner(self) -> bytes | None:
+        return n.encode(self.identifier) if self.identifier else None
 
-        return await Search(a, self.path, take, peek).run(self.name)
+    async def _offer(self, a: Attempt, waits: bool, arrival: float,
+                     misses: int) -> tuple[int, bool]:
+        """Returns a slot or 0, and whether some waiters watch the directory for free slots."""
+        slot, is_watched = n.u32(), n.flag()
+        waited_ms = int((time.monotonic() - arrival) * 1000)
+        await a.ask("offer", (n.encode(self.path), self._count, self._owner(), -1 if waits else 0,
+                              waited_ms, misses), slot, is_watched, waits=waits)
+        return slot.value, is_watched.value
 
-    async def _open_slot(self, a: Attempt, slot: int) -> Handle:
-        return await Handle.open(a, f"{self.path}/slot-{slot}", n.WRITE | n.CREATE)
+    async def _taken_slots(self, a: Attempt) -> list[int]:
+        with await Handle.open(a, self.path, n.READ) as directory:
+            return _taken(await nodes.entries(a, directory))
 
-    async def _free_slots(self, a: Attempt, directory: Handle, number: _Number) -> list[int]:
-        entries = await nodes.entries(a, directory)
-        if "slots" not in entries or entries["slots"].version != number.version:
-            number = await self._check_number(a)
-        taken = _taken(entries)
-        if len(taken) >= number.slots:
-            return []
-        return sorted(set(range(1, number.slots + 1)).difference(taken))
+    async def _find_free(self, a: Attempt) -> int:
+        count = (await self._check_number(a)).slots
+        taken = await self._taken_slots(a)
+        return min(set(range(1, count + 1)).difference(taken)) if len(taken) < count else 0
 
-    async def _take_free(self, a: Attempt, directory: Handle, number: _Number) -> Grant | None:
-        for slot in await self._free_slots(a, directory, number):
-            handle = await self._open_slot(a, slot)
-            with closed_on_failure(handle):
-                await self.prepare(a, handle)
-                if (await try_lock(a, handle, n.EXCLUSIVE_MODE, self.lock_delay)
-                        and await self._is_admitted(a, directory, slot)):
+    async def _take(self, a: Attempt, slot: int, is_watched: bool) -> Grant | None:
+        close_collected()
+        handle = Handle(a.session, f"{self.path}/slot-{slot}")
+        options = n.AcquireOptions(n.EXCLUSIVE_MODE, -1, round(self.lock_delay * 1000))
+        with closed_on_failure(handle):
+            try:
+                await a.ask("open_locked", (n.encode(handle.path), self._owner(), options),
+                            handle.pointer)
+            except ChubbyError as error:
+                # A try gives the master only three seconds, but the line waits for the next one.
+                is_late = error.code in (Code.UNAVAILABLE, Code.OUTCOME_UNKNOWN)
+                if error.code is not Code.BUSY and not (is_late and a.wait_ms() >= 0):
+                    raise
+            else:
+                await handle.watch_for_loss(a)
+                if await self._is_admitted(a, slot):
                     grant = Grant(handle, self.lock_delay)
                     grant.slot = slot
-                    self._claim(a, grant)
+                    if is_watched:
+                        self._claim(a, grant)
                     return grant
-            handle.close()
+        handle.close()
         return None
 
-    async def _is_admitted(self, a: Attempt, directory: Handle, slot: int) -> bool:
+    async def _is_admitted(self, a: Attempt, slot: int) -> bool:
         """Decides for a user that has locked the slot. Slots beyond the number may be taken."""
         number = await self._check_number(a)
-        if not number.is_resized:
-            return True
-        taken = _taken(await nodes.entries(a, directory))
+        taken = await self._taken_slots(a) if number.is_closed else []
         if slot > number.slots or len(taken) > number.slots:
             return False
         if number.is_closed and max(taken, default=0) <= number.slots:
@@ -143,9 +210,9 @@ class Slots(Source):
         return True
 
     def _claim(self, a: Attempt, grant: Grant) -> None:
-        """Creates an ephemeral file, whose deletion tells the waiters that the slot is free.
+        """Creates an ephemeral file, whose deletion wakes the waiters outside the master's line.
 
-        The result does not matter, because waiters also poll.
+        The result does not matter, because they also poll.
         """
         call = Call(a.session, None)
         grant.handle.after_close(call.discard)
