@@ -2,6 +2,7 @@
 #ifndef CHUBBY_CLI_INSPECT_H
 #define CHUBBY_CLI_INSPECT_H
 
+#include "base/formats/recipe_nodes.h"
 #include "common/cli.h"
 
 extern const struct command command_locks, command_who, command_history, command_deadlocks,
@@ -49,6 +50,20 @@ int lock_fetch(const struct cli *c, struct chubby_operator *o, struct bytes path
 /* Copies a lock of a walk into the arena, and asks for the whole lock if it was cut. */
 int lock_complete(const struct cli *c, struct chubby_operator *o, const struct wire_lock_status *l,
 		  struct arena *arena, struct whole_lock *ret_lock);
+
+/* ---- who_semaphore.c ----------------------------------------------------------------------- */
+
+struct semaphore_users {
+	bool found;                   /* the first argument is a semaphore with a slot in use */
+	struct wire_lock_status lock; /* its holders are those of the slots */
+	struct wire_lock_party holders[SLOTS_MAX];
+	uint32_t slots[SLOTS_MAX]; /* of those holders */
+	int64_t now_unix_ms;
+};
+
+/* Fills in a zeroed struct, which then points into the arena. Returns 0, or an exit code. */
+int semaphore_users_fetch(const struct cli *c, struct chubby_operator *o, struct arena *arena,
+			  struct semaphore_users *u);
 
 /* ---- party.c: a holder or a waiter of a lock ------------------------------------------------ */
 

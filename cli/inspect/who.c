@@ -1,6 +1,8 @@
 /* chubby who: shows who holds one lock, and who waits for it. */
 #include "inspect.h"
 
+#include <inttypes.h>
+
 #include "base/clock.h"
 
 static struct {
@@ -40,6 +42,35 @@ static int who_show(const struct cli *c, const struct wire_lock_status *l, int64
 	json_object_set_new(j, "held", json_boolean(held));
 	json_object_set_new(j, "now_unix_ms", json_integer((json_int_t)now_unix_ms));
 	return print_json(j) != 0 ? 1 : held ? 0 : EXIT_NOBODY;
+}
+
+static int who_show_semaphore(const struct cli *c, const struct semaphore_users *u)
+{
+	const struct wire_lock_status *l = &u->lock;
+	const int status = l->holder_count > 0 ? 0 : EXIT_NOBODY;
+	json_t *j = c->json ? json_of_lock(l, u->now_unix_ms) : NULL;
+
+	if (j != NULL) {
+		for (uint32_t i = 0; i < l->holder_count; i++)
+			json_object_set_new(json_array_get(json_object_get(j, "holders"), i),
+					    "slot", json_integer(u->slots[i]));
+		json_object_set_new(j, "semaphore", json_true());
+		json_object_set_new(j, "held", json_boolean(status == 0));
+		json_object_set_new(j, "now_unix_ms", json_integer((json_int_t)u->now_unix_ms));
+		return print_json(j) != 0 ? 1 : status;
+	}
+	print_bytes(l->path);
+	printf("  semaphore, %" PRIu32 " taken, %" PRIu32 " waiting\n", l->holder_count,
+	       l->waiter_count);
+	for (uint32_t i = 0; i < l->holder_count; i++) {
+		char role[16];
+
+		snprintf(role, sizeof(role), "slot %" PRIu32, u->slots[i]);
+		print_party(role, &l->holders[i], u->now_unix_ms);
+	}
+	for (uint32_t i = 0; i < l->waiter_count; i++)
+		print_party("waiting", &l->waiters[i], u->now_unix_ms);
+	return status;
 }
 
 static void hint_if_parent(const struct cli *c, const struct chubby_stat *s, bool also_free)
@@ -95,6 +126,7 @@ void hint_at_locks_below(const struct cli *c, bool also_free)
 
 static int who_main(const struct cli *c)
 {
+	struct semaphore_users users = {0};
 	struct chubby_operator *o;
 	struct whole_lock lock;
 	struct arena arena;
@@ -107,10 +139,17 @@ static int who_main(const struct cli *c)
 		return status;
 	lock_arena_init(&arena);
 	status = lock_fetch(c, o, bytes_of_text(c->arguments[0]), &arena, &lock);
+	if (status == 0)
+		status = semaphore_users_fetch(c, o, &arena, &users);
 	operator_close(o);
-	if (status == 0 && lock.found)
+	users.lock.instance = lock.status.instance;
+	if (status == 0 && users.found)
+		status = who_show_semaphore(c, &users);
+	else if (status == 0 && lock.found)
 		status = who_show(c, &lock.status, lock.now_unix_ms);
 	arena_release(&arena);
+	if (users.found)
+		return status;
 	if (lock.found && status == EXIT_NOBODY)
 		hint_at_locks_below(c, false);
 	return status != 0 || lock.found ? status : who_never(c);
@@ -121,7 +160,9 @@ const struct command command_who = {
 	.group = "Locks",
 	.synopsis = "PATH",
 	.summary = "show the holders and waiters of one lock",
-	.details = "With --at, shows everyone who held the lock at that time, or the\n"
+	.details = "For a semaphore, shows the holders of its slots, and its waiters.\n"
+		   "\n"
+		   "With --at, shows everyone who held the lock at that time, or the\n"
 		   "previous holder if it was free. 03:12 covers the whole minute.\n"
 		   "\n"
 		   "Exit status: 0 if the lock is held, 1 if it is not, 2 if the node does\n"

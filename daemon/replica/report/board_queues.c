@@ -6,10 +6,8 @@
 
 #include "base/check.h"
 #include "base/formats/json.h"
+#include "base/formats/recipe_nodes.h"
 #include "replica/report/board_json.h"
-
-#define BATCH_PREFIX "batch-"
-#define JOB_PREFIX "job-"
 
 struct cursor {
 	uint8_t text[CELL_NUMBERED_PATH_BYTES];

@@ -5,10 +5,11 @@
 #include <string.h>
 
 #include "base/formats/json.h"
+#include "base/formats/recipe_nodes.h"
 #include "base/units.h"
 #include "replica/report/board_json.h"
 
-#define CLOSED_PREFIX "0 then " /* before the number of a semaphore that has shrunk */
+#define WAITERS_SHOWN 3
 
 /* The recipes that have numbered parts, and a file with their number that all users lock. */
 static const struct kind {
@@ -22,7 +23,8 @@ static const struct kind {
 
 struct recipe {
 	const struct kind *kind; /* NULL: an election */
-	uint32_t size, users;
+	uint32_t size;
+	const struct lock *users; /* of the file with the number */
 };
 
 static const struct node *child(const struct cell *cell, const struct node *directory,
@@ -62,10 +64,10 @@ static bool recognize(const struct cell *cell, const struct node *directory, str
 		if (n == NULL || n->lock == NULL || n->lock->holder_count == 0 ||
 		    n->lock->mode != LOCK_SHARED ||
 		    !(number_after(n->contents, "", &size) ||
-		      number_after(n->contents, CLOSED_PREFIX, &size)) ||
+		      number_after(n->contents, SLOTS_CLOSED_PREFIX, &size)) ||
 		    size == 0 || size > kinds[i].most)
 			continue;
-		*ret = (struct recipe){&kinds[i], (uint32_t)size, n->lock->holder_count};
+		*ret = (struct recipe){&kinds[i], (uint32_t)size, n->lock};
 		return true;
 	}
 	n = child(cell, directory, "leader");
@@ -106,6 +108,7 @@ struct usage {
 		const struct lock_holder *holder; /* of its first part */
 		uint32_t first, count;
 	} users[BOARD_HOLDERS_SHOWN];
+	struct session_id inside[SLOTS_MAX]; /* of the first parts that are taken */
 };
 
 static void count_part(struct usage *u, const struct lock *l, uint32_t part)
@@ -117,6 +120,8 @@ static void count_part(struct usage *u, const struct lock *l, uint32_t part)
 		u->delayed += l->delay_ns > 0;
 		return;
 	}
+	if (u->taken < SLOTS_MAX)
+		u->inside[u->taken] = l->holders[0].session;
 	u->taken++;
 	while (i < u->named && u->users[i].holder->session.n != l->holders[0].session.n)
 		i++;
@@ -125,6 +130,30 @@ static void count_part(struct usage *u, const struct lock *l, uint32_t part)
 	if (i == u->named)
 		u->users[u->named++] = (struct user){&l->holders[0], part, 0};
 	u->users[i].count++;
+}
+
+/* The users of a semaphore that have no slot wait for one. */
+static bool add_waiters(struct buffer *b, const struct cell *cell, const struct lock *users,
+			struct usage *u)
+{
+	bool fits = json_add(b, ",\"waiters\":[");
+	uint32_t shown = 0;
+
+	for (uint32_t i = 0; fits && i < users->holder_count && shown < WAITERS_SHOWN; i++) {
+		const struct lock_holder *h = &users->holders[i];
+		uint32_t k = 0;
+
+		while (k < u->taken && u->inside[k].n != h->session.n)
+			k++;
+		if (k < u->taken)
+			u->inside[k].n = 0;
+		else
+			fits = json_add(b, shown++ > 0 ? "," : "") &&
+			       board_add_session(b, cell, h->session) &&
+			       board_add_owner(b, h->owner) &&
+			       json_add(b, ",\"since\":%" PRId64 "}", h->since_unix_ms);
+	}
+	return fits && json_add(b, "]");
 }
 
 static bool add_parts(struct buffer *b, const struct cell *cell, const struct node *directory,
@@ -146,7 +175,7 @@ static bool add_parts(struct buffer *b, const struct cell *cell, const struct no
 	fits = json_add(b,
 			",\"size\":%u,\"user_count\":%u,\"taken\":%u,\"delayed\":%u,\"awaited\":%u,"
 			"\"holders\":[",
-			r->size, r->users, u.taken, u.delayed, u.awaited);
+			r->size, r->users->holder_count, u.taken, u.delayed, u.awaited);
 	for (uint32_t i = 0; fits && i < u.named; i++) {
 		const struct user *user = &u.users[i];
 
@@ -156,7 +185,8 @@ static bool add_parts(struct buffer *b, const struct cell *cell, const struct no
 		       json_add(b, ",\"first_part\":%u,\"part_count\":%u,\"since\":%" PRId64 "}",
 				user->first, user->count, user->holder->since_unix_ms);
 	}
-	return fits && json_add(b, "]");
+	return fits && json_add(b, "]") &&
+	       (r->kind->most != SLOTS_MAX || add_waiters(b, cell, r->users, &u));
 }
 
 bool board_add_recipe(struct buffer *b, const struct cell *cell, const struct node *directory)

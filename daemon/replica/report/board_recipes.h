@@ -1,6 +1,6 @@
 /*
  * Recognizes elections, semaphores and groups of shards by their nodes (docs/recipes.md), so that
- * the status page shows each as one row. This is only for display: the cell knows no recipes.
+ * the status page shows each as one row. This is only for display.
  */
 #ifndef CHUBBY_REPLICA_BOARD_RECIPES_H
 #define CHUBBY_REPLICA_BOARD_RECIPES_H

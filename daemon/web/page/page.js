@@ -520,8 +520,7 @@ function recipeRow(r, now) {
 		() => openHistory(paths()[0], paths()),
 		parties("held by", r.holders.map((p) => party(p, now, p.part_count > 1 ? `, ${p.part_count} ${word}s` : `, ${word} ${p.first_part}`)),
 			r.holders.length, others > 0 ? `and ${plural(others, word, `${word}s`)} at others` : ""),
-		/* The waiters of a semaphore share the lock of its directory. */
-		parties("awaited by", calm([...l.holders, ...l.waiters]), l.holder_count + l.waiter_count));
+		parties("awaited by", calm(r.waiters ?? []), shards ? 0 : Math.max(r.user_count - r.taken, 0)));
 }
 
 /* Shows the first rows of a table, and a button for the others. */
