@@ -1185,6 +1185,10 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_new(struct chubby *ce
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_set_name(struct chubby_barrier *barrier,
 								    const char *name,
 								    struct chubby_error *ret_error);
+/* A named participant that an opening counted while it was down continues after a restart. By
+ * default it does so only until its earlier session ends; with `resume`, for 10 minutes after the
+ * opening. A new run that reuses the path and the name within that time then passes alone. */
+CHUBBY_API void chubby_barrier_set_resume(struct chubby_barrier *barrier, bool resume);
 /* Arrives, and waits for `wait_ms` at most (-1: no limit). The barrier lets `count` participants go
  * on, and is closed for the next ones. A participant whose session has ended does not count, nor
  * does one that has given up. DEADLINE_EXCEEDED: too few came. INVALID_ARGUMENT: others wait there

@@ -11,10 +11,13 @@
 static struct {
 	struct holder_options holder;
 	const char *name; /* NULL: not given */
+	bool resume;
 } options = {.holder = HOLDER_DEFAULTS};
 
 static const struct option_row option_rows[] = {
 	OPTION_TEXT(options.name, "name", "TEXT", "participants with the same name count once"),
+	OPTION_FLAG(options.resume, "resume",
+		    "continue if this name was counted in the last 10 minutes"),
 	HOLDER_LEASE_OPTION(options.holder),
 	{0},
 };
@@ -104,6 +107,7 @@ static int take_part(struct holding *h, void *participant)
 
 	if (code != CHUBBY_OK)
 		return failure(&e);
+	chubby_barrier_set_resume(p->barrier, options.resume);
 	code = chubby_barrier_set_name(p->barrier, options.name, &e);
 	if (code == CHUBBY_OK)
 		code = arrive(h, p, &e);
@@ -141,6 +145,10 @@ static int barrier_main(const struct cli *c)
 		say("--name wants a text of 1 to %d bytes", CHUBBY_OWNER_MAX_BYTES);
 		return EXIT_USAGE;
 	}
+	if (options.resume && options.name == NULL) {
+		say("--resume requires --name");
+		return EXIT_USAGE;
+	}
 	/* The cell counts a participant as long as its session lives there. So the session must not
 	 * be given up here, and followed by a second one. */
 	options.holder.grace_ms = DURATION_MAX_MS;
@@ -159,8 +167,10 @@ const struct command command_barrier = {
 	.details = "When N participants have arrived, they all exit with status 0 and the\n"
 		   "barrier resets. All must specify the same N, from 1 to 1000. A\n"
 		   "participant stops counting when it is interrupted or its lease expires.\n"
-		   "Use --name so that a restarted participant is not counted twice, and\n"
-		   "continues if an opening counted it within the last 10 minutes. The\n"
+		   "Use --name so that a restarted participant is not counted twice. If an\n"
+		   "opening counted it while it was down, it continues, but only until its\n"
+		   "earlier lease expires. --resume extends that to 10 minutes after the\n"
+		   "opening, so use a new PATH for each run with that option. The\n"
 		   "exit status is 75 if --timeout expires.\n",
 	.options = option_rows,
 	.timeout_help = "maximum wait for others (default: no limit) and the cell (10s)",

@@ -38,6 +38,7 @@ struct chubby_barrier {
 	struct recipe recipe;
 	uint32_t count;
 	char name[CHUBBY_OWNER_MAX_BYTES + 1]; /* empty: it has none */
+	bool resumes; /* an admission is valid even after the counted file is gone */
 };
 
 /* A file that holds a number. */
@@ -102,6 +103,11 @@ enum chubby_code chubby_barrier_set_name(struct chubby_barrier *b, const char *n
 				    b->recipe.path, CHUBBY_OWNER_MAX_BYTES);
 	snprintf(b->name, sizeof(b->name), "%s", name != NULL ? name : "");
 	return CHUBBY_OK;
+}
+
+void chubby_barrier_set_resume(struct chubby_barrier *b, bool resume)
+{
+	b->resumes = resume;
 }
 
 void chubby_barrier_cancel(struct chubby_barrier *b)
@@ -520,6 +526,13 @@ static bool give_up(struct stay *s)
 	return has_passed(s);
 }
 
+/* Without the earlier file, a restart looks like a new run, which must wait for the others. */
+static bool may_resume(const struct stay *s)
+{
+	return s->now_ms <= s->resumed.opened_ms + ADMISSION_MS &&
+	       (s->barrier->resumes || ticket_has_waiter(&s->listing, s->resumed.ticket));
+}
+
 /* Takes the ticket, and finds out whether an opening has already counted this name. That precedes
  * the arrival, because an earlier release would count the new file for the next group. */
 static enum chubby_code check_in(struct stay *s)
@@ -540,7 +553,7 @@ static enum chubby_code check_in(struct stay *s)
 	free(all);
 	if (code == CHUBBY_OK)
 		code = admissions_load(s);
-	if (code != CHUBBY_OK || !has_passed(s) || s->now_ms <= s->resumed.opened_ms + ADMISSION_MS)
+	if (code != CHUBBY_OK || !has_passed(s) || may_resume(s))
 		return code;
 	s->resumed = (struct admission){0};
 	code = ticket_delete(&s->ticket, s->attempt);

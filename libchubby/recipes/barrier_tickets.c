@@ -91,7 +91,7 @@ uint64_t ticket_of_waiter(const char *name)
 	return mark != NULL && number_behind(mark, "-t", &ticket) != NULL ? ticket : 0;
 }
 
-static bool has_waiter(const struct chubby_dir *dir, uint64_t ticket)
+bool ticket_has_waiter(const struct chubby_dir *dir, uint64_t ticket)
 {
 	for (size_t i = 0; i < dir->count; i++) {
 		if (ticket_of_waiter(dir->entries[i].name) == ticket)
@@ -124,7 +124,7 @@ void tickets_sweep(const struct admissions *admissions, struct attempt *a, uint3
 		    its_count != count ||
 		    now_ms <= (uint64_t)e->stat.modified_unix_ms + ADMISSION_MS ||
 		    admissions_find(admissions, e->stat.instance) != NULL ||
-		    has_waiter(dir, e->stat.instance))
+		    ticket_has_waiter(dir, e->stat.instance))
 			continue;
 		paths[found] = mem_format("%s/%s", a->recipe->path, e->name);
 		ops[found] = (struct chubby_op){.kind = CHUBBY_OP_DELETE,
@@ -194,7 +194,7 @@ void admissions_trim(struct admissions *list, const struct chubby_dir *dir, uint
 		const struct admission each = list->all[i];
 
 		if ((now_ms <= each.opened_ms + ADMISSION_MS && has_instance(dir, each.ticket)) ||
-		    has_waiter(dir, each.ticket))
+		    ticket_has_waiter(dir, each.ticket))
 			list->all[kept++] = each;
 	}
 	list->count = kept;

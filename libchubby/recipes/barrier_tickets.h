@@ -8,8 +8,9 @@
  * T4  A participant deletes its ticket before it passes, so that it waits again in the next round.
  * T5  An admission is kept while its ticket or a waiter file that refers to it exists.
  *
- * test/model/barrier.c checks these rules. An admission expires after ADMISSION_MS, so that a run
- * that was never resumed does not let a participant of a later run pass alone.
+ * test/model/barrier.c checks these rules. A run that was never resumed must not let a participant
+ * of a later run pass alone. A participant therefore replaces an admitted ticket that no waiter
+ * file refers to, unless it has asked to resume. Every admission expires after ADMISSION_MS.
  */
 #ifndef CHUBBY_RECIPES_BARRIER_TICKETS_H
 #define CHUBBY_RECIPES_BARRIER_TICKETS_H
@@ -50,6 +51,8 @@ CHUBBY_MUST_USE enum chubby_code ticket_delete(struct ticket *t, struct attempt 
 void ticket_withdraw(const struct ticket *t, struct attempt *a);
 /* Returns the instance of the ticket that the name of a waiter file refers to, or 0. */
 uint64_t ticket_of_waiter(const char *name);
+/* Tells whether a waiter file in `dir` refers to the ticket with this instance. */
+bool ticket_has_waiter(const struct chubby_dir *dir, uint64_t ticket);
 /* Tries to delete old tickets in `dir` that have neither a waiter nor an admission. */
 void tickets_sweep(const struct admissions *admissions, struct attempt *a, uint32_t count,
 		   const struct chubby_dir *dir, uint64_t now_ms);

@@ -1,6 +1,9 @@
 """A named participant that an opening counted while it was down passes once after its restart."""
+import asyncio
+
 import world
 import chubby
+from chubby import aio
 from world import PATIENCE_S, Behind, command, ended, path, python, wait_for
 
 from lib import cases
@@ -33,8 +36,9 @@ def expire(waiters):
         client.delete(waiter)
 
 
-def passes(where, name):
-    result = world.cell.chubby("barrier", "--timeout", "0", "--name", name, where, "2", check=False)
+def passes(where, name, resume=True):
+    result = world.cell.chubby("barrier", "--timeout", "0", "--name", name,
+                               *["--resume"] * resume, where, "2", check=False)
     assert result.returncode in (0, 75), result.stderr
     return result.returncode == 0
 
@@ -117,3 +121,47 @@ def double_barrier():
             assert not first.leave(0)
             leaving = Behind(first.leave)
             assert second.leave(PATIENCE_S) and leaving.result()
+
+
+@case
+def default_within_lease():
+    """by default, it passes exactly once while its earlier file exists"""
+    where = crashed()
+    assert passes(where, "b", resume=False)
+    assert passes(where, "a", resume=False) and not passes(where, "a", resume=False)
+
+
+def abandoned():
+    """Returns a barrier whose opening counted "a", and at which nobody waits any more."""
+    where = crashed()
+    dead = files(where, "waiter-")
+    assert passes(where, "b")
+    expire(dead)
+    assert files(where, "ticket-")
+    return where
+
+
+@case
+def default_new_run():
+    """by default, a new run waits for all participants, and removes the stored ticket"""
+    for partner in ["--name", "b"], ["--name", "b", "--resume"], []:
+        where = abandoned()
+        first = command("barrier", "--name", "a", where, "2")
+        wait_for("the arrival", lambda where=where: files(where, "waiter-"))
+        assert first.poll() is None
+        ended(command("barrier", *partner, where, "2"))
+        ended(first)
+        assert not files(where, "ticket-")
+
+
+@case
+def option():
+    """both Python clients resume after the lease only on request, and the tool needs a name"""
+    async def enters(where, **options):
+        async with aio.Client() as other:
+            return await other.double_barrier(where, 2, "a", **options).enter(0)
+
+    for options in {}, {"resume": True}:
+        assert client.double_barrier(abandoned(), 2, "a", **options).enter(0) == bool(options)
+        assert asyncio.run(enters(abandoned(), **options)) == bool(options)
+    world.cell.refuses(64, "requires --name", "barrier", "--resume", path(), "2")

@@ -83,11 +83,12 @@ def _forget(parties: list[Party], party: Party) -> bool:
 
 
 async def enter(a: Attempt, parties: list[Party], barrier: tuple[str, int], name: str,
-                caller: object) -> bool:
+                caller: object, resume: bool) -> bool:
     session = a.session
 
     def wait(pointer: n.pointer, wait_ms: int) -> Party:
         party, handle = n.Party(), Handle(session, barrier[0])
+        lib.chubby_barrier_set_resume(pointer, resume)
         checked(lib.chubby_barrier_enter, pointer, wait_ms, party)
         handle.pointer.value = party.handle
         return Party(barrier, caller, handle, party.after, party.until)

@@ -204,6 +204,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "job_free": (None, pointer),
     "barrier_new": (enum, pointer, text, u32, NEW, ERROR),
     "barrier_set_name": (enum, pointer, text, ERROR),
+    "barrier_set_resume": (None, pointer, flag),
     "barrier_enter": (enum, pointer, i64, to(Party), ERROR),
     "barrier_leave": (enum, pointer, to(Party), i64, ERROR),
     "barrier_cancel": (None, pointer),

@@ -190,13 +190,16 @@ class Barrier(_Recipe):
 class DoubleBarrier(_Recipe):
     """Lets `num_clients` participants go on together, from Client.double_barrier()."""
 
-    def __init__(self, client: Client, path: Path, num_clients: int, identifier: str = "") -> None:
+    def __init__(self, client: Client, path: Path, num_clients: int, identifier: str = "", *,
+                 resume: bool = False) -> None:
         super().__init__(client, path)
         self.num_clients, self.identifier = _barriers.checked_count(num_clients), identifier
+        self._resume = resume
 
     def enter(self, timeout: Seconds | None = None) -> bool:
         """Waits for the others. Returns False if too few came in time."""
-        return run(self._waiting(self._attempt(timeout), _barriers.enter, *self._arguments()))
+        return run(self._waiting(self._attempt(timeout), _barriers.enter, *self._arguments(),
+                                 self._resume))
 
     def leave(self, timeout: Seconds | None = None) -> bool:
         """Waits until each of them has left too, or has died. Returns False after the timeout."""
@@ -487,9 +490,14 @@ class Client(BaseClient):
     def barrier(self, path: Path) -> Barrier:
         return Barrier(self, path)
 
-    def double_barrier(self, path: Path, num_clients: int, identifier: str = "") -> DoubleBarrier:
-        """Participants that wait with the same `identifier` count once."""
-        return DoubleBarrier(self, path, num_clients, identifier)
+    def double_barrier(self, path: Path, num_clients: int, identifier: str = "", *,
+                       resume: bool = False) -> DoubleBarrier:
+        """Participants that wait with the same `identifier` count once.
+
+        One that was counted while it was down enters at once after a restart, until its earlier
+        session ends. With `resume`, it does so for 10 minutes after the opening.
+        """
+        return DoubleBarrier(self, path, num_clients, identifier, resume=resume)
 
     def counter(self, path: Path, default: int = 0) -> Counter:
         return Counter(self, path, default)

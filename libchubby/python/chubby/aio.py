@@ -272,13 +272,16 @@ class Barrier(_Recipe):
 class DoubleBarrier(_Recipe):
     """Lets `num_clients` participants go on together, from Client.double_barrier()."""
 
-    def __init__(self, client: Client, path: Path, num_clients: int, identifier: str = "") -> None:
+    def __init__(self, client: Client, path: Path, num_clients: int, identifier: str = "", *,
+                 resume: bool = False) -> None:
         super().__init__(client, path)
         self.num_clients, self.identifier = _barriers.checked_count(num_clients), identifier
+        self._resume = resume
 
     async def enter(self, timeout: Seconds | None = None) -> bool:
         """Waits for the others. Returns False if too few came in time."""
-        return await self._waiting(self._attempt(timeout), _barriers.enter, *self._arguments())
+        return await self._waiting(self._attempt(timeout), _barriers.enter, *self._arguments(),
+                                   self._resume)
 
     async def leave(self, timeout: Seconds | None = None) -> bool:
         """Waits until each of them has left too, or has died. Returns False after the timeout."""
@@ -530,8 +533,9 @@ class Client(BaseClient, _NeedsAsyncWith):
     def barrier(self, path: Path) -> Barrier:
         return Barrier(self, path)
 
-    def double_barrier(self, path: Path, num_clients: int, identifier: str = "") -> DoubleBarrier:
-        return DoubleBarrier(self, path, num_clients, identifier)
+    def double_barrier(self, path: Path, num_clients: int, identifier: str = "", *,
+                       resume: bool = False) -> DoubleBarrier:
+        return DoubleBarrier(self, path, num_clients, identifier, resume=resume)
 
     def counter(self, path: Path, default: int = 0) -> Counter:
         return Counter(self, path, default)
