@@ -21,7 +21,9 @@
 #include "locks.h"
 #include "support/session_file.h"
 
-#define BACKOFF_FIRST_MS 100
+/* Each failed job adds this to the backoff. A few invalid jobs look like a broken worker, so an
+ * exponential backoff would stall a healthy worker for minutes. */
+#define BACKOFF_STEP_MS 100
 /* A job that has failed before is probably at fault, so it raises the backoff only so far. */
 #define BACKOFF_RETRIED_MS 400
 #define RETRY_NS NS_PER_S
@@ -109,7 +111,7 @@ static void drain_begin(struct pool *p, int status)
 static void backoff_raise(struct pool *p, bool is_first_attempt)
 {
 	if (is_first_attempt || p->backoff_ms < BACKOFF_RETRIED_MS)
-		p->backoff_ms = p->backoff_ms > 0 ? 2 * p->backoff_ms : BACKOFF_FIRST_MS;
+		p->backoff_ms += BACKOFF_STEP_MS;
 	if (p->backoff_ms > p->options->max_backoff_ms)
 		p->backoff_ms = p->options->max_backoff_ms;
 	if (p->backoff_ms == 0)

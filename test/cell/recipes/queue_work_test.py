@@ -199,6 +199,30 @@ def backs_off(c):
 
 
 @case
+def invalid_jobs(c):
+    """ten invalid jobs, which are each attempted three times, do not stall a healthy worker"""
+    path = queue(c, *["invalid"] * 10, "valid", max_tries=3)
+    worker = start(c, "work", path, "grep -x valid", "--jobs", "8")
+    began = time.monotonic()
+    assert worker.stdout.readline() == "valid\n"
+    assert time.monotonic() - began < 60
+    stop(worker)
+
+
+@case
+def broken_worker(c):
+    """a worker that fails every job does not drain the queue, even with many runners"""
+    path = queue(c, *"x" * 60)
+    began = time.monotonic()
+    worker = start(c, "work", path, "exit 1", "--jobs", "8")
+    await_message(worker, "backing off for 1.6s")
+    stop(worker)
+    took, dead = time.monotonic() - began, len(jobs(c, path, "dead"))
+    # Up to 12 jobs can start before the backoff exceeds 0.4 s, and each later job waits longer.
+    assert took > 4 and dead <= 12 + took, (took, dead)
+
+
+@case
 def survives_losses(c):
     """after a revoked lock or an expired session, the worker stops the command and continues"""
     path = queue(c, "a", max_tries=0)
