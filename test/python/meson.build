@@ -10,7 +10,8 @@ test('basic-python', python, args: [cell_run, files('threads_test.py'), 'nodes',
 foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'migrating',
     'waiters', 'backoff',
     'fenced_file', 'holds', 'sharing', 'greenlets', 'servers', 'alike', 'shards', 'cells', 'per_key',
-    'reserve', 'safety', 'shutdown', 'callables', 'exit', 'barrier_restart', 'claims']
+    'reserve', 'safety', 'shutdown', 'callables', 'exit', 'barrier_restart', 'claims',
+    'pools']
   test('python-' + name, python, args: cell_run + files(name + '_test.py'),
     suite: name in ['alike', 'greenlets', 'servers'] ? ['cell', 'nightly'] : 'cell',
     timeout: 300, priority: 100, env: cell_env, depends: python_needs)

@@ -197,12 +197,17 @@ class Holder(Waiter):
         """Asks nobody. It is False from the moment at which the lease has run out here."""
         return self._ledger.is_held(self._caller())
 
+    def _job(self) -> object:
+        """Tells apart the jobs that share one caller. An asyncio task has only one."""
+        return None
+
     def _key_of(self, caller: object) -> object:
         """Is the same for all objects through which the caller could wait for itself."""
-        return weakref.ref(caller), self._source.key
+        return weakref.ref(caller), self._job(), self._source.key
 
     async def _refuse_own(self, a: Attempt, caller: object, key: object) -> None:
-        if any(hold.grant.is_live for hold in self._ledger.root.own(caller)):
+        if any(hold.grant.is_live and hold.is_of_this_job
+               for hold in self._ledger.root.own(caller)):
             raise AlreadyHeld(f"You hold {self.path} already: release it first.")
         held = a.session.held.get(key, [])
         if held and a.wait_ms() >= 0:
@@ -230,7 +235,7 @@ class Holder(Waiter):
             if self._ledger.root.own(caller) or key in a.session.held:
                 await self._refuse_own(a, caller, key)
             grant = await again_if_deleted(a, self._source.obtain)
-            hold = Hold(grant, asker)
+            hold = Hold(grant, asker, self._job())
             if self._on_lost is not None:
                 grant.on_lost.append(functools.partial(self._tell, a, hold, self._on_lost))
             self._ledger.add(hold, asker)
@@ -280,7 +285,8 @@ class Holder(Waiter):
         block = self._ledger.block(caller, generator)
         hold = block
         if block is None or not block.is_open:  # The body may have released, and acquired again.
-            bare = [hold for hold in self._ledger.root.own(caller) if not hold.is_in_block]
+            bare = [hold for hold in self._ledger.root.own(caller)
+                    if not hold.is_in_block and hold.is_of_this_job]
             hold = bare[-1] if bare else block
         if hold is None:
             if not is_in_haste:

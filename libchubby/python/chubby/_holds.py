@@ -15,6 +15,7 @@ import sys
 import weakref
 from typing import Any, Callable, Optional, Tuple
 
+from ._blocking import current_job
 from ._errors import AmbiguousHold, NotHeld
 from ._grant import Grant
 
@@ -38,8 +39,9 @@ def calling_generator() -> int | None:
 class Hold:
     """A grant, from its acquire until the application gives it back. A lost one stays open."""
 
-    def __init__(self, grant: Grant, owner: object) -> None:
+    def __init__(self, grant: Grant, owner: object, job: object) -> None:
         self.grant, self.owner = grant, weakref.ref(owner)
+        self._job = job
         self.is_anonymous = isinstance(owner, Nobody)
         self.is_open = True
         self.is_in_block = False
@@ -49,6 +51,11 @@ class Hold:
         self.context: contextvars.Token[Any] | None = None
         self.places: list[tuple[Ledger, list[Hold]]] = []
         self._unclaimed = [True]  # Of several threads, only one can pop this.
+
+    @property
+    def is_of_this_job(self) -> bool:
+        """Is false if a pool has given the owner's thread to another job since the acquire."""
+        return self._job is None or current_job() in (None, self._job)
 
     def claim(self) -> bool:
         """Returns True to the one caller that may give the grant back."""
@@ -220,8 +227,8 @@ class Ledger:
         if hold is not None and told is not None and self in (told, told._root):
             return [hold]
         own = self._own.get(weakref.ref(caller))
-        if own:
-            return own.copy()
+        if own:  # A thread of a pool may have acquired for several jobs.
+            return [each for each in own.copy() if each.is_of_this_job] or own.copy()
         if hold is not None and (hold in self.open or self._root is None):
             return [hold] if hold.is_open or hold is self._latest else []
         if own is None:
@@ -261,6 +268,8 @@ class Ledger:
 
     def to_release(self, caller: object) -> Hold:
         known = self._known(caller)
+        if known and len(known) > 1 and not known[-1].is_of_this_job:
+            raise self.ambiguous()
         holds = known[-1:] if known and known[-1].is_open else self._open_here()
         if not holds:
             raise NotHeld(f"{self._path} is not held by this object: acquire it first.")

@@ -55,8 +55,8 @@ class _Held(Holder, _Guarding):
         super().__init__(source, on_lost, timeout, current_thread)
         self._client = client._for_path(self.path)
 
-    def _key_of(self, caller: object) -> object:
-        return super()._key_of(caller), current_job()
+    def _job(self) -> object:
+        return current_job()
 
     def acquire(self, blocking: bool = True, timeout: Seconds | None = None) -> bool:
         """Waits in the order of arrival. Returns False if it was not free in time."""
