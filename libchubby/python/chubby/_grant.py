@@ -9,7 +9,8 @@ from . import _native as n
 from . import _system
 from ._attempt import Attempt, TimeIsOver
 from ._blocking import current_thread
-from ._errors import ChubbyError, Code, LockLost, NotHeld, OutcomeUnknown
+from ._callbacks import log
+from ._errors import ChubbyError, Code, LockLost, NotHeld, OutcomeUnknown, Unavailable
 from ._handle import Handle
 from ._native import lib
 from ._session import require_not_exiting
@@ -172,12 +173,26 @@ class Grant:
         self.handle.close()
 
     async def release(self, a: Attempt) -> None:
-        """Gives the lock back. If this succeeds, the handle stays open for the next acquire."""
+        """Gives the lock back. If the cell confirms that, the handle stays open for reuse."""
         try:
-            await self.end(a, self.handle.release)
+            await self.end(a, self._release_or_close)
         except OutcomeUnknown:
-            self.why_lost = "its session has ended before the cell confirmed the release"
+            self.why_lost = "its lease or session has ended before the cell confirmed the release"
             raise self.loss() from None
+
+    async def _release_or_close(self, a: Attempt) -> None:
+        """Work that has ended within the lease was protected, so it needs no confirmation."""
+        session = self.handle.session
+        was_safe = session.is_safe
+        try:
+            await self.handle.release(a)
+        except (Unavailable, OutcomeUnknown):
+            if (not was_safe or self.handle.why_lost is not None or session.is_over
+                    or session.use_if_open(lib.chubby_session_is_expired, session.cell)):
+                raise
+            self.handle.close()
+            log.warning("The cell has not confirmed the release of %s in time. The release "
+                        "continues in the background.", self.handle.path)
 
     async def end(self, a: Attempt, call: Callable[..., Awaitable[object]],
                   *arguments: object) -> None:

@@ -29,6 +29,9 @@ MANY_HANDLES = 2000
 # After `break`, an asynchronous generator has its lock until the loop has closed it. That takes a
 # turn for each generator that surrounds it.
 _CLOSING_TURNS = 16
+# The end of a block waits this long for the release, and ANSWER_SECONDS more. That covers a usual
+# failover, and ends before a web server kills its worker.
+_LEAVE_SECONDS = 5.0
 
 
 class Waiter:
@@ -278,7 +281,7 @@ class Holder(Waiter):
                               f"`chubby who {self.path}` shows who has it.")
         return view
 
-    async def _leave(self, attempt: Callable[[], Attempt], kind: type[BaseException] | None,
+    async def _leave(self, attempt: Callable[[float], Attempt], kind: type[BaseException] | None,
                      is_in_haste: bool, generator: int | None) -> None:
         """Ends a block of `with`. `is_in_haste`: a silent cell must not delay the exception."""
         caller = self._caller()
@@ -298,7 +301,7 @@ class Holder(Waiter):
                 block.end_body(kind)
             if is_in_haste:
                 hold.abandon()
-            elif not await self._release(attempt(), hold, _leaves_work(kind)) and (
+            elif not await self._release(attempt(_LEAVE_SECONDS), hold, _leaves_work(kind)) and (
                     hold.grant.why_lost is not None):
                 raise hold.grant.loss()
         except BaseException as error:
@@ -321,7 +324,10 @@ class Holder(Waiter):
             for ledger, _ in places if isinstance(error, LockLost) else ():
                 ledger.doubt(hold)
             raise
-        self._source.take_back(hold.grant.handle)
+        if hold.grant.handle.is_open:
+            self._source.take_back(hold.grant.handle)
+        else:
+            hold.grant.handle.close()
         return True
 
     async def _release_for(self, a: Attempt, asker: object) -> None:

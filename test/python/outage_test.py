@@ -1,0 +1,82 @@
+"""An outage blocks the application only for a limited time, and leaves no lock behind."""
+import asyncio
+import contextlib
+import time
+from typing import Any, Iterator
+
+import world
+import chubby
+from chubby import aio
+from world import PATIENCE_S, Behind, ended, path, python, raises, silence, wait_for
+
+from lib import cases
+from lib.cases import case
+
+cases.share(lambda: world.running(replicas=1))
+
+
+@contextlib.contextmanager
+def within(seconds: float) -> Iterator[None]:
+    began = time.monotonic()
+    yield
+    assert time.monotonic() - began < seconds
+
+
+@case
+def leaving() -> None:
+    """each kind of block ends in time, and its lock is released when the cell returns"""
+    def holders(client: Any) -> "list[Any]":
+        return [client.lock(paths[0]), client.lock(paths[1], ephemeral=True),
+                client.semaphore(paths[2], 1)]
+
+    def body(_: object = None) -> None:
+        inside.append(True)
+        wait_for("the outage", lambda: is_silent)
+
+    def block(holder: Any) -> None:
+        with holder:
+            body()
+
+    async def async_block() -> None:
+        async with looping.lock(paths[4]):
+            body()
+
+    paths, inside, is_silent = [path() for _ in range(5)], [], False
+    looping = aio.Client(lease=60)
+    with chubby.Client(lease=60) as client, chubby.Client(lease=60) as other:
+        own = holders(client)
+        threads = [*(Behind(block, holder) for holder in own),
+                   Behind(client.election(paths[3]).run, body), Behind(asyncio.run, async_block())]
+        wait_for("all holders", lambda: len(inside) == len(threads))
+        with silence():
+            is_silent = True
+            with within(10):
+                for thread in threads:
+                    thread.result()
+            again = Behind(lambda: own[0].acquire() and own[0].hold)
+        hold = again.result()
+        assert other.check_sequencer(hold.sequencer) and not other.lock(paths[0]).acquire(False)
+        hold.release()
+        for holder in *holders(other), other.lock(paths[3]), other.lock(paths[4]):
+            assert holder.acquire(timeout=10), holder
+    asyncio.run(looping.close())
+
+
+@case
+def lease_over() -> None:
+    """a body that outlasts the lease gets LockLost if the cell does not confirm the release"""
+    with chubby.Client(lease=2) as client, contextlib.ExitStack() as outage:
+        with raises(chubby.LockLost), client.lock(path(), lock_delay=60) as hold:
+            outage.enter_context(silence())
+            wait_for("the end of the lease", lambda: not hold.is_held)
+
+
+@case
+def exiting() -> None:
+    """a release in the background does not keep the interpreter from exiting"""
+    process = python("import chubby, sys\n"
+                     "with chubby.Client(lease=60).lock(sys.argv[1]):\n"
+                     "    print(); sys.stdin.read()", path())
+    process.stdout.readline()
+    with silence(), within(PATIENCE_S / 2):
+        assert "continues in the background" in ended(process)[1]
