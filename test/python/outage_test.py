@@ -80,3 +80,36 @@ def exiting() -> None:
     process.stdout.readline()
     with silence(), within(PATIENCE_S / 2):
         assert "continues in the background" in ended(process)[1]
+
+
+@case
+def call_timeout() -> None:
+    """call_timeout ends requests, but not the session, a release or a wait for a lock"""
+    where, looping = path(), aio.Client(lease=60, call_timeout=1)
+    with chubby.Client(lease=60, call_timeout=1) as client, chubby.Client(lease=60) as other:
+        locks = [client.lock(path()), client.lock(path(), ephemeral=True)]
+        jobs, busy = client.queue(path()), other.lock(path())
+        assert all(lock.acquire() for lock in (*locks, busy))
+        waiter = Behind(client.lock(busy.path).acquire)
+        wait_for("the waiter", lambda: len(busy.contenders()) == 2)
+        asyncio.run(looping.create(where))
+        with silence(), within(20):
+            with raises(chubby.Unavailable):
+                client.get(where)
+            with raises(chubby.Unavailable):
+                asyncio.run(looping.get(where))
+            for change in (lambda: client.set(where, b"x")), (lambda: jobs.put(b"x")):
+                try:
+                    change()
+                except (chubby.Unavailable, chubby.OutcomeUnknown):
+                    continue
+                raise AssertionError("a change has succeeded without a cell")
+            for lock in locks:
+                lock.release()
+        assert all(other.lock(lock.path).acquire(timeout=10) for lock in locks)
+        busy.release()
+        assert waiter.result()
+    asyncio.run(looping.close())
+    for wrong in 0, -1, float("inf"):
+        with raises(ValueError, "call_timeout"):
+            chubby.Client(call_timeout=wrong)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import math
 import os
 import sys
 import weakref
@@ -47,19 +48,27 @@ def _script_name() -> str | None:
 class BaseClient:
     def __init__(self, servers: str | Iterable[str] | None = None, *, cell: str | None = None,
                  tls: Path | None = None, lease: Seconds = 12, grace: Seconds = 45,
-                 connect_timeout: Seconds = 10) -> None:
+                 connect_timeout: Seconds = 10, call_timeout: Seconds | None = None) -> None:
         """Asks nobody: the first call opens the session. Times are seconds or timedeltas.
 
         `servers` is "host:port,host:port" or a list, and `tls` the directory with the certificates.
         The defaults are $CHUBBY_SERVERS, $CHUBBY_CELL and $CHUBBY_TLS. Without `servers`, a path
         chooses its cell in the table of cells: see chubby-cells(5). The default port is 7401. If
         arguments and environment name neither servers nor a cell, chubby.conf supplies all three.
+
+        `call_timeout` limits each request, except a wait for a lock. By default, a request waits
+        until the session expires.
         """
         texts = {"servers": None if servers is None else arguments.servers(servers),
                  "cell": cell, "tls": tls, "command": _script_name()}
         times = {"lease": arguments.seconds("lease", lease),
                  "grace": arguments.seconds("grace", grace),
                  "connect": arguments.seconds("connect_timeout", connect_timeout)}
+        if call_timeout is not None:
+            times["call"] = arguments.seconds("call_timeout", call_timeout)
+            if not 0.001 <= times["call"] < math.inf:
+                raise ValueError("call_timeout must be None, or a finite time of at least 1 ms, "
+                                 f"not {call_timeout}.")
         settings = {name: arguments.text(name, value) for name, value in texts.items()
                     if value is not None}
         settings.update({name: f"{round(value * 1000)}ms" for name, value in times.items()})
