@@ -9,6 +9,8 @@
  *                                       acknowledged writes, until standard input ends
  *   driver hold  --servers S            one client that gets a lock, and keeps it
  *   driver mixed --servers S            sessions, and few calls beside their KeepAlives
+ *   driver semaphore --servers S        the semaphore workload of test/bench/compare,
+ *                                       which sends commands to standard input
  *
  * test/bench/run calls it; README.md says what is measured how.
  */
@@ -24,9 +26,9 @@
 #include "driver.h"
 
 static const char usage[] =
-	"usage: driver load|idle|gaps|hold|mixed|waiters [--peer chubby] --servers HOST:PORT,…\n"
+	"usage: driver load|idle|gaps|hold|mixed|semaphore|waiters --servers HOST:PORT,…\n"
 	"       [--work W] [--clients N] [--seconds S] [--warm S] [--size BYTES] [--pids PID,…]\n"
-	"       [--prefix TEXT] [--first N] [--lease-ms N]\n"
+	"       [--peer chubby] [--prefix TEXT] [--first N] [--lease-ms N]\n"
 	"       [--repeats N] [--sharing N] [--own-connections] [--cache]\n";
 
 int64_t now_ns(void)
@@ -263,6 +265,8 @@ int main(int argc, char **argv)
 		return hold_run(&r);
 	if (strcmp(argv[optind], "mixed") == 0)
 		return mixed_run(&r);
+	if (strcmp(argv[optind], "semaphore") == 0)
+		return semaphore_run(&r);
 	if (strcmp(argv[optind], "waiters") == 0)
 		return waiters_run(&r);
 	fputs(usage, stderr);

@@ -130,6 +130,7 @@ int idle_run(const struct run *r);
 int gaps_run(const struct run *r);
 int hold_run(const struct run *r);
 int mixed_run(const struct run *given);
+int semaphore_run(const struct run *r);
 int waiters_run(const struct run *r);
 
 #endif

@@ -1,14 +1,17 @@
-"""Builds and controls the load generators of test/bench/compare: go/load and java/Load.java.
+"""Builds and controls the load generators of test/bench/compare.
 
-Both read the same commands from standard input, and answer each line with a line of numbers.
-Times are in nanoseconds.
+They are go/load, java/Load.java and driver_semaphore.c. All read the same commands from standard
+input, and answer each line with a line of numbers. Times are in nanoseconds.
 
   connect SERVER N    Closes all clients, opens N new ones, and writes one key with each.
                       HTTP clients do not write, and support only the lock workloads.
+                      C clients do not write, and support only the semaphore workloads.
   WORK WORKERS CONNECTIONS DURATION
                       The workers repeat an operation on the first CONNECTIONS clients. Answers with
                       the number of operations and the time until the last one ended, then their
                       median latency, and the 99th percentile. A failed operation ends the program.
+                      The works `semaphore` and `semaphore-check` fail if more than four workers
+                      are inside. The second one holds each slot for 100 ms.
   outage              Opens a client for all servers, answers, and starts a write every 10 ms.
   signalled           Ends `outage` as soon as a write that started after this line has succeeded.
                       Answers with the longest interval between two successful writes.

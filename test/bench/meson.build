@@ -7,9 +7,10 @@ executable('store_bench', 'store_bench.c', include_directories: [lib_inc, daemon
 executable('pieces', 'pieces.c', dependencies: threads_dep)
 executable('python_pair_c', 'python_pair.c', dependencies: chubby_dep)
 
-# The load generator of test/bench/run and test/bench/turns.
+# The load generator of test/bench/run and test/bench/turns, and of the semaphore in compare.
 bench_sources = files('driver.c', 'driver_gaps.c', 'driver_hold.c', 'driver_idle.c',
-  'driver_load.c', 'driver_mixed.c', 'driver_samples.c', 'driver_waiters.c', 'peer_chubby.c')
+  'driver_load.c', 'driver_mixed.c', 'driver_samples.c', 'driver_semaphore.c', 'driver_waiters.c',
+  'peer_chubby.c')
 bench_driver = executable('driver', bench_sources, include_directories: lib_inc,
   dependencies: [chubby_dep, jansson_dep, threads_dep])
 

@@ -12,7 +12,7 @@ from table import two_digits
 
 class System(NamedTuple):
     label: str
-    group: str  # names its table: the client's language, "TLS" or "HTTP"
+    group: str  # names its table: the client's language, "TLS", "HTTP" or "Semaphore"
     warm_s: float
     colour: str
     is_baseline: bool = False
@@ -40,7 +40,14 @@ SYSTEMS = {
     "gateway": System("gateway", "Java", 20, "#7fb2d9"),
     "zookeeper": System("ZooKeeper", "Java", 110, "#7a9a3a", True),
     OTHER_BUILD: System("other build", "Java", 20, "#888888", True),
+    "chubby-semaphore": System("chubby", "Semaphore", 3, "#1b6ca8"),
+    "zookeeper-semaphore": System("ZooKeeper", "Semaphore", 110, "#7a9a3a", True),
 }
+ZOOKEEPER_GROUPS = "Java", "Semaphore"
+# By group: the labels of the systems that lack the feature which the group measures.
+NOT_APPLICABLE = {"Semaphore": ["etcd"]}
+SEMAPHORE = Row("semaphore", ("Semaphore with 4 slots for 16 workers",), "cycles/s", "semaphore",
+                16, 16)
 ROWS = [
     Row("latency", ("Lock cycle, one worker, median", "Lock cycle, one worker, 99th percentile"),
         "ms", "lock", 1, 1),
@@ -52,6 +59,7 @@ ROWS = [
         ("reads", "Up-to-date reads", "ops/s", "read")) for connections in (1, 64)),
     Row("stale-reads", ("Reads, stale data allowed",), "ops/s", "stale-read", 64, 64),
     Row("contended", ("One lock for 8 workers",), "cycles/s", "contend", 8, 8),
+    SEMAPHORE,
     Row("failover", ("Write outage, leader killed",), "ms"),
     Row("shutdown", ("Write outage, leader shut down",), "ms"),
     Row("memory", ("Memory of all servers at startup",), "MB"),
@@ -78,11 +86,13 @@ def systems_of(group: str) -> list[str]:
 
 
 def rows_of(group: str) -> list[Row]:
+    if group == "Semaphore":
+        return [SEMAPHORE]
     if group == "TLS":
         return [row for row in ROWS if (row.name, row.connections) in TLS_ROWS]
     # The HTTP API only locks, and an HTTP/1.1 connection carries one request at a time.
-    return [row for row in ROWS if group != "HTTP" or (
-        row.work in ("lock", "new-name", "contend") and row.workers == row.connections)]
+    return [row for row in ROWS if row != SEMAPHORE and (group != "HTTP" or (
+        row.work in ("lock", "new-name", "contend") and row.workers == row.connections))]
 
 
 def ratio(row: Row, ours: list[float], theirs: list[float]) -> str:
@@ -102,7 +112,8 @@ def table(result: Comparison, subject: str, rows: list[Row]) -> str:
     baselines = [name for name in result.systems if SYSTEMS[name].is_baseline]
     pairs = [(ours, theirs) for theirs in baselines
              for ours in result.systems if ours not in baselines]
-    head = [subject, "Connections", *(SYSTEMS[name].label for name in result.systems),
+    lacking = NOT_APPLICABLE.get(result.group, [])
+    head = [subject, "Connections", *(SYSTEMS[name].label for name in result.systems), *lacking,
             *("Ratio" + f", {SYSTEMS[ours].label}" * (len(pairs) > 1) +
               f" to {SYSTEMS[theirs].label}" * (len(baselines) > 1) for ours, theirs in pairs)]
     lines = [head, ["---", *["---:"] * (len(head) - 1)]]
@@ -111,6 +122,7 @@ def table(result: Comparison, subject: str, rows: list[Row]) -> str:
             values = {name: [r[i] for r in rounds] for name, rounds in result.samples[row].items()}
             lines.append([f"{title} ({row.unit})", str(row.connections or "–"),
                           *(two_digits(median(values[name])) for name in result.systems),
+                          *["n/a"] * len(lacking),
                           *(ratio(row, values[ours], values[theirs]) for ours, theirs in pairs)])
     return "".join(f"| {' | '.join(line)} |\n" for line in lines)
 

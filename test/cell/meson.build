@@ -135,6 +135,7 @@ cell_tests = [
   ['reap_tool',        'cell',    300, 'holder'],
   ['cli',              'nightly', 240, ''],
   ['clock',            'cell',    180, 'clock_shim worker'],
+  ['compare',          'cell',    180, 'bench_driver'],
   ['completion',       'cell',    120, ''],
   ['config',           'cell',    120, 'examples'],
   ['copies',           'cell',    300, 'clock_shim worker'],

@@ -7,10 +7,13 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
+import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreV2;
+import org.apache.curator.framework.recipes.locks.Lease;
 import org.apache.curator.retry.RetryOneTime;
 import org.apache.zookeeper.KeeperException;
 
@@ -23,6 +26,9 @@ import org.apache.zookeeper.KeeperException;
  */
 class Load {
     static final int WRITE_INTERVAL_MS = 10;
+    static final int SLOTS = 4;
+    static final int CHECK_HOLD_MS = 100;
+    static final AtomicInteger INSIDE = new AtomicInteger();
     static final byte[] VALUE = "x".repeat(100).getBytes();
     static final AtomicLong NAMES = new AtomicLong();
     static final ExecutorService THREADS = Executors.newCachedThreadPool();
@@ -106,6 +112,25 @@ class Load {
         return new Curator(curator);
     }
 
+    /** Only Curator has this workload here; driver_semaphore.c is its counterpart for chubby. */
+    static Operation semaphoreCycle(Curator curator, int holdMs) {
+        InterProcessSemaphoreV2 semaphore = new InterProcessSemaphoreV2(curator.client(), "/semaphore", SLOTS);
+        return () -> {
+            Lease lease = semaphore.acquire();
+            try {
+                if (INSIDE.incrementAndGet() > SLOTS) {
+                    throw new IllegalStateException("more workers are inside than there are slots");
+                }
+                if (holdMs > 0) {
+                    Thread.sleep(holdMs);
+                }
+            } finally {
+                INSIDE.decrementAndGet();
+                lease.close();
+            }
+        };
+    }
+
     static Operation operation(Client client, String work, int worker) {
         String lock = "lock-" + worker;
         String key = "key-" + worker;
@@ -113,6 +138,8 @@ class Load {
             case "lock" -> () -> client.lockAndUnlock(lock);
             case "new-name" -> () -> client.lockAndUnlockNew("order-" + NAMES.incrementAndGet());
             case "contend" -> () -> client.lockAndUnlock("contended");
+            case "semaphore" -> semaphoreCycle((Curator) client, 0);
+            case "semaphore-check" -> semaphoreCycle((Curator) client, CHECK_HOLD_MS);
             case "write" -> () -> client.write(key);
             case "read" -> () -> client.read(key, false);
             case "stale-read" -> () -> client.read(key, true);
