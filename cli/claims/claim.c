@@ -100,7 +100,8 @@ static enum chubby_code wait_once(struct claim_call *call, struct chubby *cell, 
 	if (code == CHUBBY_DEADLINE_EXCEEDED || code == CHUBBY_OUTCOME_UNKNOWN)
 		return error_report(
 			&call->error, CHUBBY_UNAVAILABLE,
-			"claim %.100s: no master answered in time; the lock may have been granted, so retry or release it",
+			"claim %.100s: no master answered in time; the lock may have been granted, "
+			"so retry or release it",
 			call->cli->arguments[0]);
 	return code;
 }

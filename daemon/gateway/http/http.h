@@ -16,7 +16,8 @@
  *
  * Invariants
  *   H1  No lock is claimed or extended for a client that has hung up.
- *   H2  Only DELETE releases a claim, because a retry through another gateway may hold the lock. The master alone can tell whether a grant that came after a hang-up may be undone.
+ *   H2  Only DELETE releases a claim, because a retry through another gateway may hold the lock.
+ *       The master alone can tell whether a grant that came after a hang-up may be undone.
  *   H3  URLs and headers contain claim ids and secrets, and are never logged or quoted.
  */
 #ifndef CHUBBY_GATEWAY_HTTP_H

@@ -56,7 +56,8 @@ static const struct refusal {
 } refusals[] = {
 	{ERROR_INVALID_ARGUMENT, HTTP_BAD_REQUEST, ""},
 	{ERROR_INVALID_PATH, HTTP_BAD_REQUEST,
-	 "; use a URL such as /v1/claims/ls/local/deploy, and hash keys that are long or contain slashes"},
+	 "; use a URL such as /v1/claims/ls/local/deploy, and hash keys that are long or "
+	 "contain slashes"},
 	{ERROR_WRONG_CELL, HTTP_BAD_REQUEST, "; /ls/local names the cell of this gateway"},
 	{ERROR_TOO_LARGE, HTTP_BAD_REQUEST, ""},
 	{ERROR_PERMISSION_DENIED, HTTP_FORBIDDEN, ""},

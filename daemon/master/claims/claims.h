@@ -2,7 +2,7 @@
  * claims: the master's part of locks with a time to live. cell/claims/claims.h has their state.
  *
  * Each request is one log entry, which carries a reading of the claim clock (clock.h) and is void
- * in any other epoch. Its stamp shows that it is not a late copy (stamps.h).
+ * in any other epoch. Its stamp shows that it is not a late copy (calls/stamps.h).
  *
  * The call of a queued claim is held after its entry is applied. When the claim gets the lock, the
  * call is answered without a grant, and the caller collects the grant by repeating its request.
@@ -20,7 +20,7 @@
 #include "cell/cell.h"
 #include "master/calls/calls.h"
 #include "master/claims/clock.h"
-#include "master/claims/stamps.h"
+#include "master/calls/stamps.h"
 
 #define CLAIMS_OF_ONE_MAX 50000 /* of one principal */
 #define CLAIM_HELD_CALLS_MAX 16 /* of one claim */

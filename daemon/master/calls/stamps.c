@@ -1,4 +1,4 @@
-#include "master/claims/stamps.h"
+#include "master/calls/stamps.h"
 
 #include <stdlib.h>
 #include <xxhash.h>
