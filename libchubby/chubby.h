@@ -870,13 +870,13 @@ CHUBBY_START chubby_lock_ephemeral_start(struct chubby *cell, const char *path, 
 CHUBBY_START chubby_lock_ephemeral_finish(struct chubby_call *call, struct chubby_lock **ret_lock,
 					  struct chubby_error *ret_error);
 /* Opens a file for reading and writing, creates it if it is missing, and acquires its lock, all
- * with one request. `owner` may be NULL. After a failure, no handle is open. */
+ * with one request. `owner` may be NULL. */
 CHUBBY_START chubby_open_locked_start(struct chubby *cell, const char *path, const char *owner,
 				      const struct chubby_acquire_options *options,
 				      chubby_done_callback *done, void *context,
 				      struct chubby_call **ret_call,
 				      struct chubby_error *ret_error);
-CHUBBY_START chubby_open_locked_finish(struct chubby_call *call, struct chubby_handle **ret_handle,
+CHUBBY_START chubby_open_locked_finish(struct chubby_call *call, struct chubby_lock **ret_lock,
 				       struct chubby_error *ret_error);
 /* Waits in line for a free slot, for bindings that implement semaphores themselves: see
  * chubby_offer_start(3). `wait_ms`: -1 for as long as the master holds a call, 0 not to wait. */

@@ -105,16 +105,8 @@ enum chubby_code chubby_open_locked_start(struct chubby *cell, const char *path,
 	return ephemeral_start(&w, options, form_callback(done, context, ret_call), ret_error);
 }
 
-enum chubby_code chubby_open_locked_finish(struct chubby_call *call,
-					   struct chubby_handle **ret_handle,
+enum chubby_code chubby_open_locked_finish(struct chubby_call *call, struct chubby_lock **ret_lock,
 					   struct chubby_error *ret_error)
 {
-	enum chubby_code code;
-
-	if (!client_call_finish_begin(call, CALL_EPHEMERAL_LOCK, &code, ret_error))
-		return code;
-	if (code == CHUBBY_OK)
-		*ret_handle = granted_handle(call);
-	client_call_finish_end(call);
-	return code;
+	return chubby_lock_ephemeral_finish(call, ret_lock, ret_error);
 }

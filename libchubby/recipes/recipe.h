@@ -105,7 +105,7 @@ STEP step_lock(struct attempt *a, const char *path, int flags, const char *initi
 	       enum chubby_mode mode, struct chubby_handle **ret_handle);
 /* Does the same for an exclusive lock with one request, and creates the file if it is missing. It
  * is also BUSY if the attempt has the time to ask again after a failover. */
-STEP step_open_locked(struct attempt *a, const char *path, struct chubby_handle **ret_handle);
+STEP step_open_locked(struct attempt *a, const char *path, struct chubby_lock **ret_lock);
 /* Makes an ephemeral file that shows to watchers that `holder` has its lock: no event tells that a
  * lock became free, but one tells that this file is gone. The file of an earlier holder is removed.
  * LOCK_LOST: `holder` has lost its lock. */

@@ -42,7 +42,7 @@ struct chubby_semaphore {
 	uint32_t slots;                  /* as this user names them */
 	struct number number;            /* as it was read last */
 	uint32_t slot;                   /* from 1; 0: none is held */
-	struct chubby_handle *lock;      /* owned; of that slot */
+	struct chubby_lock *lock;        /* owned; of that slot */
 	struct chubby_handle *agreement; /* owned; of the file with the number */
 	struct chubby_call *claim;       /* owned; keeps the file of claim_start() open */
 };
@@ -254,12 +254,20 @@ static enum chubby_code slot_find(void *semaphore, struct attempt *a, struct off
  * slot is free. The result does not matter, because they also poll. */
 static void claim_start(struct chubby_semaphore *s)
 {
-	char *path = mem_format("%s/held-%" PRIu64, s->recipe.path, chubby_token(s->lock));
+	char *path = mem_format("%s/held-%" PRIu64, s->recipe.path, chubby_lock_token(s->lock));
 
 	if (chubby_open_start(s->recipe.cell, path, CHUBBY_READ | CHUBBY_CREATE | CHUBBY_EPHEMERAL,
 			      NULL, 0, NULL, NULL, &s->claim, NULL) != CHUBBY_OK)
 		s->claim = NULL;
 	free(path);
+}
+
+/* Releases the slot in the background. */
+static void slot_drop(struct chubby_semaphore *s)
+{
+	if (s->lock != NULL)
+		(void)!chubby_unlock_start(s->lock, NULL, NULL, NULL, NULL);
+	s->lock = NULL;
 }
 
 static enum chubby_code slot_take(void *semaphore, struct attempt *a, const struct offer *offer)
@@ -277,8 +285,7 @@ static enum chubby_code slot_take(void *semaphore, struct attempt *a, const stru
 	if (code == CHUBBY_OK)
 		code = admit(s, a, slot);
 	if (code != CHUBBY_OK) {
-		chubby_close_start(s->lock);
-		s->lock = NULL;
+		slot_drop(s);
 		return code;
 	}
 	s->slot = (uint32_t)slot;
@@ -321,7 +328,7 @@ enum chubby_code chubby_semaphore_acquire(struct chubby_semaphore *s,
 
 struct chubby_handle *chubby_semaphore_handle(const struct chubby_semaphore *s)
 {
-	return s->lock;
+	return s->lock != NULL ? chubby_lock_handle(s->lock) : NULL;
 }
 
 uint32_t chubby_semaphore_slot(const struct chubby_semaphore *s)
@@ -332,10 +339,11 @@ uint32_t chubby_semaphore_slot(const struct chubby_semaphore *s)
 void chubby_semaphore_release(struct chubby_semaphore *s)
 {
 	chubby_close_start(s->agreement);
-	chubby_close(s->lock);
+	chubby_unlock(s->lock);
 	chubby_call_discard(s->claim);
 	s->claim = NULL;
-	s->agreement = s->lock = NULL;
+	s->agreement = NULL;
+	s->lock = NULL;
 	s->slot = 0;
 }
 
@@ -348,7 +356,7 @@ void chubby_semaphore_free(struct chubby_semaphore *s)
 {
 	if (s == NULL)
 		return;
-	chubby_close_start(s->lock);
+	slot_drop(s);
 	chubby_call_discard(s->claim);
 	chubby_close_start(s->agreement);
 	recipe_release(&s->recipe);

@@ -193,7 +193,7 @@ enum chubby_code step_lock(struct attempt *a, const char *path, int flags, const
 }
 
 enum chubby_code step_open_locked(struct attempt *a, const char *path,
-				  struct chubby_handle **ret_handle)
+				  struct chubby_lock **ret_lock)
 {
 	const struct chubby_acquire_options o = {.wait_ms = -1, .lock_delay_ms = a->lock_delay_ms};
 	struct chubby_call *call;
@@ -204,7 +204,7 @@ enum chubby_code step_open_locked(struct attempt *a, const char *path,
 	if (code == CHUBBY_OK)
 		code = attempt_step(a, call);
 	if (code == CHUBBY_OK)
-		code = chubby_open_locked_finish(call, ret_handle, &a->error);
+		code = chubby_open_locked_finish(call, ret_lock, &a->error);
 	return is_worth_repeating(a, code) ? CHUBBY_BUSY : code;
 }
 

@@ -22,7 +22,7 @@ def _unlock_in_background(lock: object, unlocks: list[Call]) -> None:
         lib.chubby_unlock_start(lock, callbacks.NO_DONE, None, None, None)
 
 
-class _LockHandle(Handle):
+class LockHandle(Handle):
     """The handle of a struct chubby_lock, which is released by closing it."""
 
     def __init__(self, session: Session, path: str) -> None:
@@ -30,6 +30,11 @@ class _LockHandle(Handle):
         self._unlocks: list[Call] = []
         super().__init__(session, path,
                          functools.partial(_unlock_in_background, self.lock, self._unlocks))
+
+    async def adopt(self, a: Attempt) -> None:
+        """Completes the handle after a call has set `lock`."""
+        self.pointer.value = a.session.use(lib.chubby_lock_handle, self.lock)
+        await self.watch_for_loss(a)  # This sends no request.
 
     def _start_unlock(self, call: Call, function: Callable[..., int]) -> None:
         self.session.require_open()
@@ -47,7 +52,7 @@ class _LockHandle(Handle):
 class EphemeralSource(Source):
     """Obtains each grant with one request, and keeps no handle between grants."""
 
-    async def _ask(self, a: Attempt, handle: _LockHandle) -> None:
+    async def _ask(self, a: Attempt, handle: LockHandle) -> None:
         options = n.AcquireOptions(self._mode, a.wait_ms(), round(self.lock_delay * 1000))
         owner = n.encode(self.identifier) if self.identifier else None
         flags = n.REFUSE_DEADLOCK if self._refuses_deadlock else 0
@@ -60,15 +65,14 @@ class EphemeralSource(Source):
 
     async def obtain(self, a: Attempt) -> Grant:
         close_collected()
-        handle = _LockHandle(a.session, self.path)
+        handle = LockHandle(a.session, self.path)
         try:
             try:
                 await self._ask(a, handle)
             except NotFound:
                 await nodes.ensure_path(a, self.path.rpartition("/")[0])
                 await self._ask(a, handle)
-            handle.pointer.value = a.session.use(lib.chubby_lock_handle, handle.lock)
-            await handle.watch_for_loss(a)  # This sends no request.
+            await handle.adopt(a)
             grant = Grant(handle, self.lock_delay)
             grant.is_shared = self._mode == n.SHARED
             return grant

@@ -11,6 +11,7 @@ from . import _native as n
 from . import _nodes as nodes
 from ._arguments import Path, Seconds
 from ._attempt import Attempt, Call, TimeIsOver
+from ._ephemeral import LockHandle
 from ._errors import (ChubbyError, Code, GenerationMismatch, InvalidArgument, LockLost, NotFound,
                       error_of)
 from ._grant import Grant, wait_for_lock
@@ -176,19 +177,19 @@ class Slots(Source):
 
     async def _take(self, a: Attempt, slot: int, is_watched: bool) -> Grant | None:
         close_collected()
-        handle = Handle(a.session, f"{self.path}/slot-{slot}")
+        handle = LockHandle(a.session, f"{self.path}/slot-{slot}")
         options = n.AcquireOptions(n.EXCLUSIVE_MODE, -1, round(self.lock_delay * 1000))
         with closed_on_failure(handle):
             try:
                 await a.ask("open_locked", (n.encode(handle.path), self._owner(), options),
-                            handle.pointer)
+                            handle.lock)
             except ChubbyError as error:
                 # A try gives the master only three seconds, but the line waits for the next one.
                 is_late = error.code in (Code.UNAVAILABLE, Code.OUTCOME_UNKNOWN)
                 if error.code is not Code.BUSY and not (is_late and a.wait_ms() >= 0):
                     raise
             else:
-                await handle.watch_for_loss(a)
+                await handle.adopt(a)
                 if await self._is_admitted(a, slot):
                     grant = Grant(handle, self.lock_delay)
                     grant.slot = slot
