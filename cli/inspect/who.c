@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 
 static struct {
@@ -84,10 +85,40 @@ static void hint_if_parent(const struct cli *c, const struct chubby_stat *s, boo
 	    c->arguments[0], s->kind == CHUBBY_DIR ? ", such as slots and jobs" : "");
 }
 
-/* Shows a node that was never locked, and so is in no list. */
-static int who_never(const struct cli *c)
+/* Shows a free directory with the workers that wait for its jobs, whom only a session can list. */
+static int who_show_line(const struct cli *c, struct chubby_handle *h, struct whole_lock lock)
 {
-	struct wire_lock_status l = {.mode = WIRE_LOCK_FREE};
+	struct chubby_contenders line = {0};
+	struct wire_lock_party *waiters;
+	int status;
+
+	if (chubby_contenders(h, &line, NULL) != CHUBBY_OK)
+		return who_show(c, &lock.status, lock.now_unix_ms);
+	lock.status.waiters = waiters = mem_alloc((line.count + 1) * sizeof(*waiters));
+	for (size_t i = 0; i < line.count; i++) {
+		const struct chubby_contender *p = line.items[i];
+
+		if (p->token == 0)
+			waiters[lock.status.waiter_count++] =
+				(struct wire_lock_party){.session = {p->session},
+							 .mode = WIRE_LOCK_EXCLUSIVE,
+							 .principal = bytes_of_text(p->principal),
+							 .host = bytes_of_text(p->host),
+							 .pid = p->pid,
+							 .command = bytes_of_text(p->command),
+							 .owner = bytes_of_text(p->owner),
+							 .since_unix_ms = p->since_unix_ms};
+	}
+	lock.status.shown_waiter_count = lock.status.waiter_count;
+	status = who_show(c, &lock.status, lock.now_unix_ms);
+	free(waiters);
+	chubby_contenders_free(&line);
+	return status;
+}
+
+/* Shows a lock without a holder. A node that was never locked is in no list, so it is read. */
+static int who_free(const struct cli *c, struct whole_lock lock)
+{
 	struct chubby_handle *h;
 	struct chubby_error e;
 	struct chubby_stat s;
@@ -95,15 +126,21 @@ static int who_never(const struct cli *c)
 	int status = cell_connect(c, &cell);
 
 	if (status != 0)
-		return status;
+		return lock.found ? who_show(c, &lock.status, lock.now_unix_ms) : status;
 	if (chubby_open(cell, c->arguments[0], CHUBBY_READ, NULL, 0, &h, NULL, &e) != CHUBBY_OK ||
 	    chubby_stat(h, &s, &e) != CHUBBY_OK) {
-		status = failure(&e);
+		status = lock.found ? who_show(c, &lock.status, lock.now_unix_ms) : failure(&e);
 	} else {
-		l.path = bytes_of_text(chubby_path(h));
-		l.instance = s.instance;
-		l.lock_generation = s.lock_generation;
-		status = who_show(c, &l, clock_wall_unix_ms());
+		if (!lock.found) {
+			lock.status =
+				(struct wire_lock_status){.path = bytes_of_text(chubby_path(h)),
+							  .instance = s.instance,
+							  .lock_generation = s.lock_generation};
+			lock.now_unix_ms = clock_wall_unix_ms();
+		}
+		status = s.kind == CHUBBY_DIR && lock.status.waiter_count == 0
+				 ? who_show_line(c, h, lock)
+				 : who_show(c, &lock.status, lock.now_unix_ms);
 		hint_if_parent(c, &s, false);
 	}
 	chubby_disconnect(cell);
@@ -145,14 +182,12 @@ static int who_main(const struct cli *c)
 	users.lock.instance = lock.status.instance;
 	if (status == 0 && users.found)
 		status = who_show_semaphore(c, &users);
-	else if (status == 0 && lock.found)
+	else if (status == 0 && lock.status.holder_count > 0)
 		status = who_show(c, &lock.status, lock.now_unix_ms);
+	else if (status == 0)
+		status = who_free(c, lock);
 	arena_release(&arena);
-	if (users.found)
-		return status;
-	if (lock.found && status == EXIT_NOBODY)
-		hint_at_locks_below(c, false);
-	return status != 0 || lock.found ? status : who_never(c);
+	return status;
 }
 
 const struct command command_who = {
@@ -161,6 +196,7 @@ const struct command command_who = {
 	.synopsis = "PATH",
 	.summary = "show the holders and waiters of one lock",
 	.details = "For a semaphore, shows the holders of its slots, and its waiters.\n"
+		   "For a queue, shows the workers that wait for a job.\n"
 		   "\n"
 		   "With --at, shows everyone who held the lock at that time, or the\n"
 		   "previous holder if it was free. 03:12 covers the whole minute.\n"
