@@ -59,7 +59,7 @@ cell_programs += {
     link_args: '-Wl,--wrap=transport_send'),
   'recipes': executable('recipes', 'recipes/recipes.c', dependencies: chubby_client_dep,
     link_args: ['-Wl,--wrap=chubby_read_dir_finish', '-Wl,--wrap=chubby_acquire_start',
-      '-Wl,--wrap=chubby_open_start']),
+      '-Wl,--wrap=chubby_open_start', '-Wl,--wrap=chubby_open_locked_start']),
 }
 
 # Shims have no sanitizers: they are loaded into programs that have none, or their own, first.
@@ -263,6 +263,7 @@ cell_tests = [
   ['names-long',       'soak',     600, 'holder forks', 'names --outage 300'],
   ['packages',         'nightly', 3600, 'bench_driver'],
   ['ports-more',       'nightly', 3600, '', 'ports clang_all arm_32'],
+  ['mixed_recipes-0.5', 'soak',    900, '', 'mixed_recipes --release 635be185 queue semaphore'],
   ['old_tool',         'nightly', 1200, '', 'old_tool --release 0.2.1+44dc892'],
   ['one_off-long',     'soak',    3000, 'one_off', 'one_off levels_off'],
   ['reap_tool-long',   'nightly',  300, 'holder', 'reap_tool many_files rollback'],

@@ -499,6 +499,11 @@ class Cell:
     def members(self) -> list[dict[str, Any]]:
         return json.loads(self.chubby("member", "--json").stdout)
 
+    def line(self, path):
+        """Returns the clients that wait for a slot of a semaphore, or a job of a queue."""
+        answer = json.loads(self.chubby("--json", "who", path, check=False).stdout or "{}")
+        return answer.get("waiters", [])
+
     def locks(self, path: str | None = None) -> list[dict[str, Any]]:
         """Returns what is held or awaited."""
         r = json.loads(self.chubby("locks", "--json").stdout)

@@ -192,8 +192,8 @@ def number_of_slots(one, other):
             assert outcome(other.slot, where, 2) is wanted
 
 
-def has_ticket(where):
-    return client.exists(f"{where}/waiting") and client.get_children(f"{where}/waiting")
+def has_waiter(where):
+    return client.lock(where).contenders()
 
 
 def contents(where):
@@ -211,12 +211,12 @@ def resizing(one, other):
     releases[0]()
     assert other.slot(where, 3) == 0 and contents(f"{where}/slots") == b"0 then 2\n"
     waiter = Behind(other.slot, where, 3, "", 30000)
-    wait_for("the waiter", lambda: has_ticket(where))
+    wait_for("the waiter", lambda: has_waiter(where))
     releases[2]()
     assert waiter.result() == 1 and contents(f"{where}/slots") == b"2\n"
-    wait_for("an empty line", lambda: not has_ticket(where))
+    wait_for("an empty line", lambda: not has_waiter(where))
     waiter = Behind(other.slot, where, 7, "", 30000)
-    wait_for("the waiter", lambda: has_ticket(where))
+    wait_for("the waiter", lambda: has_waiter(where))
     one.resize(where, 3)
     assert waiter.result() == 3 == client.semaphore(where).size()
     assert outcome(one.resize, where, 257) is Code.INVALID_ARGUMENT

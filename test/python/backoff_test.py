@@ -72,10 +72,6 @@ def drain(queue):
     return list(iter(lambda: queue.get(timeout=0), None))
 
 
-def assert_indexed(client, queue):
-    assert drain(queue) == [] and client.exists(queue.path + "/backoff")
-
-
 def await_next_millisecond(client):
     file = path()
     client.create(file, b"")
@@ -123,18 +119,18 @@ def bytes_of_a_take():
             fail(queue)
             put()
 
-        def put_into_index():
+        def put_and_return():
             put()
             job = queue.take()
             queue.put(b"bad")
             fail(queue)
-            assert_indexed(client, queue)
+            assert drain(queue) == []
             job.give_back()
 
         usual = costs(queue, put)
         add_failed(client, queue, JOBS)
-        assert_indexed(client, queue)
-        for prepare in put, put_after_failure, put_into_index:
+        assert drain(queue) == []
+        for prepare in put, put_after_failure, put_and_return:
             behind = costs(queue, prepare)
             print(f"     {prepare.__name__}: {behind} bytes, usually {usual}")
             assert all(0 < cost <= 3 * least for cost, least in zip(behind, usual))
@@ -143,7 +139,7 @@ def bytes_of_a_take():
 @case
 def due_order():
     """a failed job goes behind the jobs that were added before it was due, with any backoff"""
-    for count in 2, 10:  # Without and with an index.
+    for count in 2, 10:
         with new_queue(pause=HOUR) as (client, queue):
             bad = [b"%d" % i for i in range(count)]
             for data in *bad, b"early":
@@ -155,7 +151,6 @@ def due_order():
             queue.put(b"late")
             queue.set_retries(pause=0.001)
             assert drain(queue) == [b"early", *reversed(bad), b"late"]
-            assert drain(queue) == [] and not client.exists(queue.path + "/backoff")
     with new_queue(pause=0) as (client, queue):
         queue.put(b"bad")
         queue.put(b"good")
@@ -165,63 +160,54 @@ def due_order():
 
 @case
 def changed_policy():
-    """a new pause or attempt limit applies to jobs that are already in the index"""
+    """a new pause or attempt limit applies to jobs that are already in backoff"""
     with new_queue(pause=HOUR) as (client, queue):
         add_failed(client, queue, 70)
-        assert_indexed(client, queue)
+        assert drain(queue) == []
         queue.set_retries(pause=0.001)
         assert queue.get(timeout=PATIENCE_S) == b"bad"
         queue.set_retries(pause=HOUR)
-        assert_indexed(client, queue)
+        assert drain(queue) == []
         queue.set_retries(max_tries=1, pause=HOUR)
         assert drain(queue) == [] and len(queue.dead()) == 69
 
 
 @case
 def late_producer():
-    """idle and busy workers find a job that a stalled producer adds behind the cursor"""
+    """idle and busy workers find a job that a stalled producer adds to an earlier batch"""
     with new_queue(pause=HOUR) as (client, queue):
         add_failed(client, queue, 600, first_batch=2)
-        assert_indexed(client, queue)
+        assert drain(queue) == []
         for number in 1, 2, 2, 5:
             add_numbered(client, batch(queue, number), b"late")
             assert drain(queue) == [b"late"]
         add_numbered(client, batch(queue, 3), b"late")
-        assert any(queue.put(b"good") and queue.get() == b"late" for _ in range(2000))
+        queue.put(b"good")
+        assert drain(queue) == [b"late", b"good"]
 
 
 @case
 def operators():
-    """a running job in the index is delivered again, whatever an operator has done"""
+    """a running job is delivered again, after an operator has removed other batches"""
     with new_queue(pause=HOUR) as (client, queue):
-        index = queue.path + "/backoff"
-
-        def remove_beside_a_moving_cursor():
-            for name in sorted(client.get_children(index)):
-                if not name.startswith("at-"):
-                    client.delete(f"{index}/{name}")
-
         queue.put(b"running")
         add_failed(client, queue, 140)
-        for damage in (lambda: world.cell.chubby("rm", "-r", index), remove_beside_a_moving_cursor,
-                       lambda: world.cell.chubby("rm", "-r", batch(queue, 2))):
-            job = queue.take(timeout=0)
-            assert (job.data, job.tries) == (b"running", 1)
-            assert_indexed(client, queue)
-            damage()
-            job.give_back()
+        job = queue.take(timeout=0)
+        assert (job.data, job.tries) == (b"running", 1) and drain(queue) == []
+        world.cell.chubby("rm", "-r", batch(queue, 2))
+        job.give_back()
         queue.put(b"good")
         assert drain(queue) == [b"running", b"good"]
 
 
 @case
 def full_directory():
-    """a queue drains although there is no room for an index"""
+    """a queue drains although its directory is over its quota"""
     with new_queue(max_tries=2, pause=HOUR) as (client, queue):
         add_failed(client, queue, 50)
         queue.put(b"good")
         world.cell.chubby("quota", queue.path, "--nodes", "40")
-        assert drain(queue) == [b"good"] and not client.exists(queue.path + "/backoff")
+        assert drain(queue) == [b"good"]
         queue.set_retries(max_tries=1, pause=HOUR)
         assert drain(queue) == [] and len(client.get_children(queue.path + "/origins")) == 50
 
@@ -238,7 +224,7 @@ def identity():
                 client.delete(f"{queue.path}/origins/job-{number:020}")
             queue.set_retries(max_tries=2, pause=HOUR)
             add_failed(client, queue, 10, next_batch)
-            assert_indexed(client, queue)
+            assert drain(queue) == []
             assert not client.exists(batch(queue, 3))
             queue.put(b"before")
             await_next_millisecond(client)
@@ -261,6 +247,28 @@ def returned_job():
         queue.set_retries(max_tries=2, pause=HOUR)
         job.give_back()
         assert fail(queue).tries == 2 and len(queue.dead()) == 1
+
+
+@case
+def returned_again():
+    """a job keeps its place when it is returned once, then goes behind, and never dies of it"""
+    for failures in 0, 1:
+        with new_queue(max_tries=2, pause=0) as (client, queue):
+            for data in b"returned", b"second", b"third":
+                queue.put(data)
+            for _ in range(failures):
+                fail(queue)
+            await_next_millisecond(client)
+            order = []
+            while len(order) < 8:
+                job = queue.take(timeout=0)
+                order.append(job.data)
+                if job.data == b"returned":
+                    assert job.tries == failures + 1
+                    job.give_back()
+                else:
+                    job.consume()
+            assert order == [b"returned"] * 2 + [b"second", b"third"] + [b"returned"] * 4
 
 
 class Tripwire(relay.Link):
@@ -297,7 +305,7 @@ def cancelled_take():
 
 @case
 def concurrent_workers():
-    """workers that search at once deliver each attempt once, while the index is being rebuilt"""
+    """workers that search at once deliver each attempt once, while the retry policy changes"""
     total, attempts, done = JOBS // 150, [], []
 
     def work(seed):
@@ -333,7 +341,7 @@ def concurrent_workers():
 
 @case
 def many_running_jobs():
-    """a search does not read indexed running jobs one by one, and still finds a revoked one"""
+    """a search does not read running jobs one by one, and still finds a revoked one"""
     def requests(client):
         client.create(path(), b"")
         world.cell.settle()
@@ -344,7 +352,7 @@ def many_running_jobs():
             add_numbered(client, batch(queue, number), b"long", 30)
         running = [queue.take(timeout=PATIENCE_S) for _ in range(120)]
         add_failed(client, queue, 6, first_batch=3)
-        assert_indexed(client, queue)
+        assert drain(queue) == []
         before = requests(client)
         assert drain(queue) == []
         used = requests(client) - before

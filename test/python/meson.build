@@ -8,7 +8,7 @@ test('python-native', python, args: cell_run + files('native_test.py'), suite: '
 test('basic-python', python, args: [cell_run, files('threads_test.py'), 'nodes', 'exclusion'],
   suite: 'basic', timeout: 120, env: cell_env, depends: python_needs)
 foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'migrating',
-    'waiters', 'backoff',
+    'waiters', 'backoff', 'line_costs',
     'fenced_file', 'holds', 'sharing', 'greenlets', 'servers', 'alike', 'shards', 'cells', 'per_key',
     'reserve', 'safety', 'shutdown', 'callables', 'exit', 'barrier_restart', 'claims',
     'pools', 'outage']
@@ -21,6 +21,9 @@ foreach name : ['process', 'faults', 'sharing', 'servers', 'waiters']
     suite: ['cell', 'nightly'], timeout: 1800, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
     depends: python_needs)
 endforeach
+test('python-line_costs-long', python, args: cell_run + files('line_costs_test.py'),
+  suite: ['cell', soak], timeout: 300, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
+  depends: python_needs, is_parallel: false)
 test('python-versions', find_program(meson.current_source_dir() / 'versions'),
   suite: ['cell', soak], timeout: 1800, env: cell_env, depends: python_needs)
 test('python-types', find_program(meson.current_source_dir() / 'check'), suite: 'lint',

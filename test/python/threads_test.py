@@ -201,7 +201,7 @@ def queues():
         jobs.put(b"%d" % i)
     assert sorted(workers.result()) == [b"%d" % i for i in range(6)] and len(jobs) == 0
     waiter = Behind(jobs.take)
-    wait_for("the worker", lambda: client.exists(jobs.path).is_locked and jobs._attempts)
+    wait_for("the worker", lambda: client.lock(jobs.path).contenders() and jobs._attempts)
     jobs.cancel()
     with raises(chubby.Cancelled):
         waiter.result()

@@ -29,10 +29,9 @@ SHOW_TOKEN = "--", "printenv", "CHUBBY_FENCING_TOKEN"
 KINDS = "semaphore in C", "semaphore in Python", "queue"
 
 
-def tickets(where):
-    with contextlib.suppress(chubby.NotFound):
-        return client.get_children(where + "/waiting")
-    return []
+def line(where):
+    """Returns the owner of each call that waits in the master's line."""
+    return client.lock(where).contenders()
 
 
 class Scene(contextlib.ExitStack):
@@ -56,10 +55,21 @@ class Scene(contextlib.ExitStack):
         return process
 
     def join(self):
-        count = len(tickets(self.path))
+        count = len(line(self.path))
         process = self.start()
-        wait_for("a ticket", lambda: len(tickets(self.path)) > count)
+        wait_for("one more waiter", lambda: len(line(self.path)) > count)
         return process
+
+    @contextlib.contextmanager
+    def overtake(self):
+        """Takes a slot or job past the first waiter, and frees enough for two at the end."""
+        self.open(1)
+        if self.kind == "queue":
+            assert client.queue(self.path).get(timeout=cases.HANG_S) == b""
+        else:
+            self.semaphore.acquire()
+        yield
+        self.open(2)
 
     def open(self, waiters):
         if self.kind != "queue":
@@ -111,22 +121,24 @@ def stalled():
             cases.within(3, time.monotonic() - start, "overtaking five waiters")
             stopped.send_signal(signal.SIGCONT)
             served(stopped)
-            wait_for("an empty line", lambda: not tickets(scene.path))
+            wait_for("an empty line", lambda: not line(scene.path))
 
 
 @case
-def evicted():
-    """an evicted waiter returns to its position, and its ticket counts the eviction"""
-    for kind in KINDS:
+def overtaken():
+    """a waiter that has missed its offer regains its place ahead of later ones"""
+    def keeps_place(kind):
         with Scene(kind) as scene:
-            waiters = [scene.join(), scene.join()]
-            before = tickets(scene.path)
-            for name in before:
-                client.delete(f"{scene.path}/waiting/{name}")
-            after = [name[:-1] + "1" for name in before]
-            wait_for("the new tickets", lambda after=after: tickets(scene.path) == after)
-            scene.open(2)
-            assert all(map(served, waiters))
+            first = scene.join()
+            stop(first)
+            with scene.overtake():
+                later = scene.join()
+                first.send_signal(signal.SIGCONT)
+                wait_for("both", lambda: len(line(scene.path)) == 2)
+            return served(first) < served(later)
+
+    for kind in KINDS:
+        assert any(keeps_place(kind) for _ in range(5)), kind
 
 
 @case
@@ -142,15 +154,23 @@ def stalled_older_client():
 
 
 @case
-def without_ticket():
-    """a waiter that cannot create a ticket is still served"""
-    for kind in KINDS:
+def cancelled():
+    """cancelled waits leave the line at once, although their session lives on"""
+    async def main(scene):
+        async with chubby.aio.Client() as other:
+            wait = other.queue(scene.path).take if scene.kind == "queue" \
+                else other.semaphore(scene.path, 1).acquire
+            tasks = [asyncio.ensure_future(wait()) for _ in range(10)]
+            for count in 10, 0:
+                await asyncio.get_running_loop().run_in_executor(
+                    None, wait_for, f"{count} waiters",
+                    lambda count=count: len(line(scene.path)) == count, 20)
+                for task in tasks:
+                    task.cancel()
+
+    for kind in KINDS[1:]:
         with Scene(kind) as scene:
-            client.create(scene.path + "/waiting", makepath=True)
-            waiters = [scene.start(), scene.start()]
-            wait_for("both", lambda: len(client.lock(scene.path).contenders()) == 2)
-            scene.open(2)
-            assert all(map(served, waiters))
+            asyncio.run(main(scene))
 
 
 @case
@@ -163,7 +183,7 @@ def busy_loop():
                     pass
             tasks = asyncio.gather(*(enter() for _ in range(30)))
             await asyncio.get_running_loop().run_in_executor(
-                None, wait_for, "tickets", lambda: len(tickets(scene.path)) == _throttle.ACTIVE_MAX)
+                None, wait_for, "the tasks", lambda: len(line(scene.path)) == _throttle.ACTIVE_MAX)
             scene.open(1)
             served(scene.start())
             await tasks
@@ -216,8 +236,7 @@ def crowd():
                 results = [Behind(enter, other).result for other in clients * 10]
             else:
                 results = [lambda p=p: served(p) for p in [scene.start() for _ in range(300)]]
-            wait_for("all tickets", lambda: len(tickets(scene.path)) == 300, 120)
-            time.sleep(40)  # The last waiter makes its first check after 30 seconds.
+            wait_for("all waiters", lambda: len(line(scene.path)) == 300, 120)
             first, second = requests(), requests()
             start = time.monotonic()
             scene.open(300)
@@ -225,7 +244,7 @@ def crowd():
             took, each = time.monotonic() - start, (requests() - second) / 300
             print(f"     {kind}: {(second - first) / 2} requests/s idle, {each:.0f} for each "
                   f"handover, {took:.1f} s")
-            assert second - first < 300 and each < 150
+            assert second - first < 300 and each < 12
 
 
 def completions(kind, has_crash_loop):
@@ -254,7 +273,7 @@ def completions(kind, has_crash_loop):
     workers = Behind(world.together, 3, work)
     while has_crash_loop and time.monotonic() < end - 1:
         # With two healthy waiters ahead, the process dies long before it could be served.
-        wait_for("two waiters", lambda: len(tickets(where)) >= 2)
+        wait_for("two waiters", lambda: len(line(where)) >= 2)
         with world.command(*words, where, "--", "false") as process:
             time.sleep(0.1)
             process.kill()

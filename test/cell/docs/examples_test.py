@@ -331,8 +331,7 @@ def recipe_semaphore():
             inside.append(start(c, "semaphore"))
             assert inside[-1].stdout.readline().startswith(f"in slot {slot} with token ")
         third = start(c, "semaphore")
-        cells.wait_for("the third to wait", lambda: c.chubby(
-            "ls", "/ls/local/downloads/waiting", check=False).stdout)
+        cells.wait_for("the third to wait", lambda: c.line("/ls/local/downloads"))
         end(inside[1])
         assert third.stdout.readline().startswith("in slot 2 ")
         end(third)

@@ -131,7 +131,7 @@ class Group:
         if self.row.recipe == "barrier":
             return "waiter-" in self.cell.chubby("ls", PATH, check=False).stdout
         if self.row.recipe in ("queue", "semaphore"):
-            return self.cell.chubby("ls", PATH + "/waiting", check=False).stdout
+            return any(party["pid"] == pid for party in self.cell.line(PATH))
         return any(party["pid"] == pid for lock in self.cell.locks()
                    if not lock["path"].endswith("/gate") for party in lock["waiters"])
 

@@ -10,6 +10,7 @@ import json
 import os
 import signal
 import subprocess
+import sys
 
 from crew import Participant, lines, running_shards
 from lib import cases, release
@@ -17,6 +18,16 @@ from lib import cell as cells
 from lib.cases import case
 
 PATH = "/ls/local/recipe"
+
+IN_PYTHON = f"""
+import os, subprocess, sys
+sys.path.insert(0, {os.path.join(cells.TOP, "libchubby", "python")!r})
+os.environ["CHUBBY_LIBRARY"] = {os.path.join(cells.BUILD, "libchubby", "libchubby.so")!r}
+import chubby
+with chubby.Client() as client, client.semaphore("{PATH}", 2) as hold:
+    subprocess.run(["sh", "-c", sys.argv[1]], env=dict(os.environ, CHUBBY_SLOT=str(hold.slot)),
+                   check=True)
+"""
 
 cases.side_by_side(3)
 
@@ -112,6 +123,8 @@ def semaphore():
         m.run("old", *words, "true")
         for _ in m.cell_versions():
             users = [m.start(version, words, script) for version in ["old", "new"] * 3]
+            users.append(m.stack.enter_context(
+                Participant(m.cell, [sys.executable, "-B", "-c", IN_PYTHON, script])))
             for user in users:
                 cells.wait_for(user.command, lambda u=user: len(u.statuses) >= 4, 90)
             for user in users:

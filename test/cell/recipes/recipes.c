@@ -1,7 +1,7 @@
 /*
  * Uses the recipes from threads, for recipes_test.py: recipes CASE.
  *
- * The linker sends three calls of the recipes through this file, so that it can count what they
+ * The linker sends four calls of the recipes through this file, so that it can count what they
  * ask, and act between their steps.
  */
 #include <chubby.h>
@@ -56,16 +56,32 @@ static void test_ask(const char *what)
 /* ---- counting ------------------------------------------------------------------------------- */
 
 static atomic_size_t listed, acquires;
-/* Only searches that lock a job count, because the number of a waiter's checks depends on timing. A
- * search begins by opening the directory of claims. */
-static _Thread_local size_t listed_in_search;
 /* Only cases with one thread set these. */
-static void (*after_next_list)(void), (*after_next_ephemeral)(void);
+static void (*after_next_list)(void), (*after_next_ephemeral)(void), (*before_next_slot)(void);
 static bool next_list_misses_last;
 
 __typeof__(chubby_read_dir_finish) __real_chubby_read_dir_finish, __wrap_chubby_read_dir_finish;
 __typeof__(chubby_acquire_start) __real_chubby_acquire_start, __wrap_chubby_acquire_start;
 __typeof__(chubby_open_start) __real_chubby_open_start, __wrap_chubby_open_start;
+__typeof__(chubby_open_locked_start) __real_chubby_open_locked_start,
+	__wrap_chubby_open_locked_start;
+
+enum chubby_code __wrap_chubby_open_locked_start(struct chubby *c, const char *path,
+						 const char *owner,
+						 const struct chubby_acquire_options *options,
+						 chubby_done_callback *done, void *context,
+						 struct chubby_call **ret_call,
+						 struct chubby_error *ret_error)
+{
+	if (before_next_slot != NULL) {
+		void (*function)(void) = before_next_slot;
+
+		before_next_slot = NULL;
+		function();
+	}
+	return __real_chubby_open_locked_start(c, path, owner, options, done, context, ret_call,
+					       ret_error);
+}
 
 enum chubby_code __wrap_chubby_open_start(struct chubby *c, const char *path, int flags,
 					  const void *initial, size_t size_bytes,
@@ -76,8 +92,6 @@ enum chubby_code __wrap_chubby_open_start(struct chubby *c, const char *path, in
 	enum chubby_code code = __real_chubby_open_start(c, path, flags, initial, size_bytes, done,
 							 context, ret_call, ret_error);
 
-	if (strstr(path, "/taken") != NULL)
-		listed_in_search = 0;
 	if (code == CHUBBY_OK && (flags & CHUBBY_EPHEMERAL) != 0 && after_next_ephemeral != NULL) {
 		void (*function)(void) = after_next_ephemeral;
 
@@ -97,7 +111,7 @@ enum chubby_code __wrap_chubby_read_dir_finish(struct chubby_call *call, struct 
 		next_list_misses_last = false;
 		free((void *)(uintptr_t)ret_dir->entries[--ret_dir->count].name);
 	}
-	listed_in_search += code == CHUBBY_OK ? ret_dir->count : 0;
+	listed += code == CHUBBY_OK ? ret_dir->count : 0;
 	if (after_next_list != NULL) {
 		void (*function)(void) = after_next_list;
 
@@ -114,8 +128,6 @@ enum chubby_code __wrap_chubby_acquire_start(struct chubby_handle *h,
 					     struct chubby_error *ret_error)
 {
 	acquires++;
-	listed += listed_in_search;
-	listed_in_search = 0;
 	return __real_chubby_acquire_start(h, options, done, context, ret_call, ret_error);
 }
 
@@ -198,7 +210,7 @@ static void shrunk_meanwhile(void)
 	OK(chubby_semaphore_acquire(first, NULL, &error));
 	OK(chubby_semaphore_acquire(shrinking, NULL, &error));
 	chubby_semaphore_release(first);
-	after_next_list = shrink;
+	before_next_slot = shrink;
 	FAILS(chubby_semaphore_acquire(first, &at_once, &error), CHUBBY_BUSY);
 	chubby_semaphore_free(shrinking);
 	OK(chubby_semaphore_acquire(first, NULL, &error));
@@ -279,7 +291,7 @@ static void held_jobs(void)
 	}
 	acquires = 0;
 	FAILS(chubby_queue_take(q, &a_while, &none, &error), CHUBBY_DEADLINE_EXCEEDED);
-	CHECK(acquires == 1);
+	CHECK(acquires == 0);
 	chubby_job_release(jobs[7]);
 	FAILS(chubby_job_consume(jobs[7], &error), CHUBBY_NOT_HELD);
 	chubby_job_free(jobs[7]);

@@ -76,8 +76,8 @@ def json_of(c, *arguments):
 
 
 def await_line(c, path, count):
-    cells.wait_for(f"{count} to wait in the line of {path}", lambda: len(c.chubby(
-        "ls", path + "/waiting", check=False).stdout.split()) == count, PATIENCE_S)
+    cells.wait_for(f"{count} to wait in the line of {path}", lambda: len(c.line(path)) == count,
+                   PATIENCE_S)
 
 
 def await_lock(c, path, holders, waiters):
@@ -191,7 +191,7 @@ def queue():
         c.refuses(64, "PATH VALUE|- (chubby help", "queue", "put", path)
         c.refuses(75, "no job is free", "queue", "take", "--try", path)
         idle = begin(c, "queue", "take", path, "--", "sh", "-c", 'cat; echo " $CHUBBY_JOB"')
-        await_lock(c, path, 1, 0)
+        await_line(c, path, 1)
         c.fail_over()
         number = json_of(c, "queue", "put", path, "-5")["job"]
         assert idle.end() == f"-5 {number}\n"
@@ -207,12 +207,12 @@ def queue():
         assert re.fullmatch(rf"taken +\S+ +6 {listed['path']}\n",
                             c.chubby("queue", "list", path).stdout)
         heir = worker("--lock-delay", "0")
-        await_lock(c, path, 1, 0)
+        await_line(c, path, 1)
         dying.signal(signal.SIGKILL)
         job, later = heir.line().split()
         assert job == "second" and int(later) > int(token)
         last = begin(c, "queue", "take", path)
-        await_lock(c, path, 1, 0)
+        await_line(c, path, 1)
         c.chubby("revoke", "--yes", listed["path"])
         heir.end(76)
         assert last.end() == "second"
@@ -562,7 +562,7 @@ def cancelling():
         p.line()
         await_lock(c, "/ls/local/c-election", 1, 1)
         await_line(c, "/ls/local/c-slots", 1)
-        await_lock(c, "/ls/local/c-queue", 1, 0)
+        await_line(c, "/ls/local/c-queue", 1)
         await_arrivals(c, "/ls/local/c-barrier", 1)
         p.tell()
         assert p.line() == "cancelled"
@@ -578,12 +578,12 @@ def cancelling():
 
 @case
 def many_jobs():
-    """20 workers do 400 jobs (long: 5,000), each once, and a take lists one or two batches"""
+    """20 workers do 400 jobs (long: 5,000), each once, with no listing and few lost races"""
     with one_replica() as c:
         counted = json.loads(from_c(c, "most-jobs" if is_long() else "many-jobs").end(seconds=600))
         print("    ", counted)
-        assert counted["listed"] < 150 * counted["jobs"], counted
-        assert counted["acquires"] < 2.5 * counted["jobs"], counted
+        assert counted["listed"] == 0, counted
+        assert counted["acquires"] < 1.5 * counted["jobs"], counted
         assert json_of(c, "queue", "list", "/ls/local/many")["jobs"] == []
         c.refuses(75, "no job", "queue", "take", "--try", "/ls/local/many")
         assert c.chubby("ls", "/ls/local/many").stdout.count("batch-") == 1

@@ -87,7 +87,7 @@ def pauses(c):
     [job] = jobs(c, path)
     assert job["tries"] == 1 and f" tries=1 {job['path']}" in c.chubby("queue", "list", path).stdout
     waiting = begin(c, "queue", "take", path, *TRY, "1")
-    await_lock(c, path, 0)
+    cells.wait_for("a waiting worker", lambda: c.line(path))
     c.chubby("queue", "configure", "--pause", "400ms", path)
     assert waiting.communicate(timeout=cases.HANG_S)[0] == "a 2\n"
     failed = json_of(c, "stat", job["path"] + ".failed-2")["created_unix_ms"]
@@ -136,7 +136,7 @@ def removal(c):
         worker = busy_worker(c, path)
         assert worker.stdout.readline() == "in\n"
         other = begin(c, "queue", "take", path)
-        await_lock(c, path, 0)
+        cells.wait_for("a waiting worker", lambda: c.line(path))
         c.refuses(75, "still has job", "queue", "remove", "--timeout", "1", path, job)
         operator = begin(c, *words, "--timeout", "60", job)
         await_lock(c, job, 1)
