@@ -43,6 +43,8 @@ man3 = {
   'chubby_lock_ephemeral': ['chubby_lock_all_ephemeral', 'chubby_lock_ephemeral_start',
     'chubby_lock_ephemeral_finish', 'chubby_unlock_start', 'chubby_unlock_finish'],
   'chubby_multi': ['chubby_multi_numbered'],
+  'chubby_offer_start': ['chubby_offer_finish', 'chubby_open_locked_start',
+    'chubby_open_locked_finish'],
   'chubby_open': ['chubby_close', 'chubby_poison', 'chubby_path'],
   'chubby_watch': ['chubby_next_event', 'chubby_event_free', 'chubby_changes',
     'chubby_changes_free'],
