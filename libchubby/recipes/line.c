@@ -74,18 +74,19 @@ static enum chubby_code change_await(struct waiter *w, int64_t search_ns)
 	return code;
 }
 
-static enum chubby_code offer_find(struct waiter *w, bool waits, struct offer *ret_offer)
+/* These return BUSY if another round may bring a node, and DEADLINE_EXCEEDED if none is free. */
+
+static enum chubby_code round_without_master(struct waiter *w, bool waits)
 {
 	const int64_t start_ns = clock_now_ns();
-	const enum chubby_code code = w->search->find(w->search->context, w->attempt, ret_offer);
+	enum chubby_code code = w->search->look(w->search->context, w->attempt);
 
-	ret_offer->has_older_waiters = true;
-	if (code != CHUBBY_OK || ret_offer->node.number != 0 || !waits)
+	if (code != CHUBBY_BUSY)
 		return code;
-	return change_await(w, clock_now_ns() - start_ns);
+	code = waits ? change_await(w, clock_now_ns() - start_ns) : CHUBBY_DEADLINE_EXCEEDED;
+	return code == CHUBBY_OK ? CHUBBY_BUSY : code;
 }
 
-/* BUSY: this round has brought nothing, but another one may. DEADLINE_EXCEEDED: nothing is free. */
 static enum chubby_code round_run(struct waiter *w)
 {
 	/* A client that has no time left for its turn still takes what is free. */
@@ -94,19 +95,19 @@ static enum chubby_code round_run(struct waiter *w)
 	struct offer offer = {0};
 	enum chubby_code code = offer_await(w, waits, &offer);
 
-	if (code == CHUBBY_UNIMPLEMENTED)
-		code = offer_find(w, waits, &offer);
-	if (code == CHUBBY_NOT_FOUND) {
-		code = s->check(s->context, w->attempt);
-		return code == CHUBBY_OK ? CHUBBY_BUSY : code;
+	if (code == CHUBBY_OK) {
+		code = s->take(s->context, w->attempt, &offer);
+		w->misses += offer.node.number != 0;
+		return code == CHUBBY_BUSY && !waits && offer.node.number == 0
+			       ? CHUBBY_DEADLINE_EXCEEDED
+			       : code;
 	}
-	if (code != CHUBBY_OK)
+	if (code == CHUBBY_UNIMPLEMENTED)
+		code = round_without_master(w, waits);
+	if (code != CHUBBY_NOT_FOUND)
 		return code == CHUBBY_DEADLINE_EXCEEDED && waits ? CHUBBY_BUSY : code;
-	code = s->take(s->context, w->attempt, &offer);
-	if (code != CHUBBY_BUSY)
-		return code;
-	w->misses += offer.node.number != 0;
-	return waits || offer.node.number != 0 ? CHUBBY_BUSY : CHUBBY_DEADLINE_EXCEEDED;
+	code = s->check(s->context, w->attempt);
+	return code == CHUBBY_OK ? CHUBBY_BUSY : code;
 }
 
 enum chubby_code line_wait(struct attempt *a, const struct search *s)

@@ -93,8 +93,9 @@ struct cell_clock {
 	int64_t ahead_ms; /* the cell's clock minus that of clock_now_ns() */
 };
 
-/* Finds the free job that has been due for longest. It reads the clock if it needs it. */
-STEP queue_find(struct attempt *a, struct cell_clock *clock, struct offer *ret_offer);
+/* Does the same as queue_walk() for the jobs that look free and are due, the earliest first. It
+ * reads the clock if it needs it. */
+STEP queue_find(struct attempt *a, struct cell_clock *clock, const struct walk *w);
 
 #undef STEP
 

@@ -1,4 +1,4 @@
-/* Finds the job that has been due for longest, if the master is too old to offer one. */
+/* Tries the free jobs in the order of their due times, if the master is too old to offer one. */
 #include "recipes/queue.h"
 
 #include <inttypes.h>
@@ -6,13 +6,19 @@
 #include "base/check.h"
 #include "base/clock.h"
 
+struct due_job {
+	struct listed_job job;
+	int64_t due_ms;
+};
+
 struct finding {
 	struct attempt *attempt;
 	struct cell_clock *clock;
+	const struct walk *taker;
 	struct retries retries;
 	bool has_retries;
-	struct listed_job first; /* its number is 0 if there is none yet */
-	int64_t first_due_ms;
+	struct due_job *deferred; /* owned; they are due, and have not been tried */
+	size_t count, room;
 };
 
 /* Backoffs begin by the cell's clock, so they must end by it: that of this machine may be wrong. A
@@ -63,7 +69,27 @@ static enum chubby_code records_complete(struct finding *f, struct listed_job *j
 	return code;
 }
 
-/* Every job behind the first free one that keeps its place was created later, so the walk ends. */
+static int latest_first(const void *left, const void *right)
+{
+	const struct due_job *a = left, *b = right;
+
+	if (a->due_ms != b->due_ms)
+		return a->due_ms < b->due_ms ? 1 : -1;
+	return (a->job.id.number < b->job.id.number) - (a->job.id.number > b->job.id.number);
+}
+
+static enum chubby_code deferred_try(struct finding *f, int64_t until_ms)
+{
+	enum chubby_code code = CHUBBY_BUSY;
+
+	if (f->count > 0)
+		qsort(f->deferred, f->count, sizeof(f->deferred[0]), latest_first);
+	while (code == CHUBBY_BUSY && f->count > 0 && f->deferred[f->count - 1].due_ms <= until_ms)
+		code = f->taker->visit(f->taker->context, &f->deferred[--f->count].job);
+	return code;
+}
+
+/* Every job behind one that keeps its place was created later, so that one can be tried now. */
 static enum chubby_code job_consider(void *finding, const struct listed_job *listed)
 {
 	struct finding *f = finding;
@@ -81,22 +107,27 @@ static enum chubby_code job_consider(void *finding, const struct listed_job *lis
 		code = clock_learn(f->attempt, f->clock);
 	if (code != CHUBBY_OK)
 		return code;
-	if (job_backoff_left_ms(&s, clock_now_ns() / NS_PER_MS + f->clock->ahead_ms) == 0 &&
-	    (f->first.id.number == 0 || s.due_ms < f->first_due_ms)) {
-		f->first = job;
-		f->first_due_ms = s.due_ms;
+	if (!s.is_deferred) {
+		code = deferred_try(f, s.due_ms);
+		return code == CHUBBY_BUSY ? f->taker->visit(f->taker->context, &job) : code;
 	}
-	return s.is_deferred ? CHUBBY_BUSY : CHUBBY_OK;
+	if (job_backoff_left_ms(&s, clock_now_ns() / NS_PER_MS + f->clock->ahead_ms) == 0) {
+		GROW(f->deferred, f->count, f->room);
+		f->deferred[f->count++] = (struct due_job){job, s.due_ms};
+	}
+	return CHUBBY_BUSY;
 }
 
-enum chubby_code queue_find(struct attempt *a, struct cell_clock *clock, struct offer *ret_offer)
+enum chubby_code queue_find(struct attempt *a, struct cell_clock *clock, const struct walk *w)
 {
 	struct finding f = {.attempt = a,
 			    .clock = clock,
+			    .taker = w,
 			    .retries.pause_ms = RETRIES_PAUSE_DEFAULT};
-	const enum chubby_code code = queue_walk(a, &(struct walk){job_consider, &f, true});
+	enum chubby_code code = queue_walk(a, &(struct walk){job_consider, &f, w->tidies});
 
-	ret_offer->node = f.first.id;
-	ret_offer->tries = f.first.tries;
-	return code == CHUBBY_BUSY ? CHUBBY_OK : code;
+	if (code == CHUBBY_BUSY)
+		code = deferred_try(&f, INT64_MAX);
+	free(f.deferred);
+	return code;
 }

@@ -7,6 +7,7 @@
 
 /* One call of chubby_queue_take(). */
 struct taking {
+	struct attempt *attempt;
 	struct cell_clock clock;
 	bool is_checked;        /* the path is known to be a directory below the root */
 	struct chubby_job *job; /* owned; the result */
@@ -32,16 +33,18 @@ static enum chubby_code last_try_end(struct attempt *a, struct chubby_job *job)
 	return code == CHUBBY_OK ? CHUBBY_BUSY : code;
 }
 
-/* Locks the job, and begins an attempt. BUSY: the job is no longer as it was offered. */
-static enum chubby_code job_begin(struct taking *t, struct attempt *a, const struct offer *offer)
+/* Locks the job, and begins an attempt. BUSY: the job is no longer as it was seen. */
+static enum chubby_code job_begin(void *taking, const struct listed_job *seen)
 {
+	struct taking *t = taking;
+	struct attempt *a = t->attempt;
 	struct chubby_job *job = mem_alloc(sizeof(*job));
-	char *path = job_path(a->recipe->path, offer->node);
+	char *path = job_path(a->recipe->path, seen->id);
 	enum chubby_code code;
 
 	*job = (struct chubby_job){.queue_path = mem_strdup(a->recipe->path),
-				   .id = offer->node,
-				   .tries = offer->tries};
+				   .id = seen->id,
+				   .tries = seen->tries};
 	recipe_init(&job->recipe, a->recipe->cell, "job", path);
 	code = step_lock(a, path, 0, NULL, CHUBBY_EXCLUSIVE_MODE, &job->lock);
 	if (code == CHUBBY_OK)
@@ -61,8 +64,8 @@ static enum chubby_code job_begin(struct taking *t, struct attempt *a, const str
 
 static enum chubby_code job_take(void *taking, struct attempt *a, const struct offer *offer)
 {
-	const enum chubby_code code = offer->node.number != 0 ? job_begin(taking, a, offer)
-							      : CHUBBY_BUSY;
+	const struct listed_job seen = {.id = offer->node, .tries = offer->tries};
+	const enum chubby_code code = seen.id.number != 0 ? job_begin(taking, &seen) : CHUBBY_BUSY;
 	enum chubby_code tidied = code == CHUBBY_BUSY ? CHUBBY_OK : code;
 
 	/* The offer lasts only briefly, so the litter comes second. */
@@ -71,11 +74,12 @@ static enum chubby_code job_take(void *taking, struct attempt *a, const struct o
 	return code;
 }
 
-static enum chubby_code job_find(void *taking, struct attempt *a, struct offer *ret_offer)
+static enum chubby_code jobs_look(void *taking, struct attempt *a)
 {
 	struct taking *t = taking;
 
-	return t->is_checked ? queue_find(a, &t->clock, ret_offer) : CHUBBY_NOT_FOUND;
+	return t->is_checked ? queue_find(a, &t->clock, &(struct walk){job_begin, t, true})
+			     : CHUBBY_NOT_FOUND;
 }
 
 static enum chubby_code directory_check(void *taking, struct attempt *a)
@@ -93,9 +97,10 @@ enum chubby_code chubby_queue_take(struct chubby_queue *q,
 				   const struct chubby_acquire_options *options,
 				   struct chubby_job **ret_job, struct chubby_error *ret_error)
 {
-	struct taking t = {0};
-	const struct search search = {0, job_take, job_find, directory_check, &t, "no job is free"};
 	struct attempt a;
+	struct taking t = {.attempt = &a};
+	const struct search search = {0,  job_take,        jobs_look, directory_check,
+				      &t, "no job is free"};
 	enum chubby_code code = attempt_begin_locking(&a, &q->recipe, options);
 
 	if (code == CHUBBY_OK)

@@ -123,8 +123,9 @@ struct search {
 	uint32_t slots; /* the count that the user names; 0: the nodes are jobs */
 	/* Takes the offered node. BUSY: there is none, or another client was faster. */
 	enum chubby_code (*take)(void *context, struct attempt *a, const struct offer *offer);
-	/* Does the work of a master that is too old to make offers. */
-	enum chubby_code (*find)(void *context, struct attempt *a, struct offer *ret_offer);
+	/* Tries all nodes that look free, if the master is too old to make offers. A listing does
+	 * not show lock-delays. BUSY: it has taken none. */
+	enum chubby_code (*look)(void *context, struct attempt *a);
 	/* Creates the recipe's nodes, or explains why the master does not recognize them. */
 	enum chubby_code (*check)(void *context, struct attempt *a);
 	void *context;

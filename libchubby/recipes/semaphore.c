@@ -27,7 +27,7 @@ struct number {
 	bool is_resized, is_closed;
 };
 
-/* The taken slots in a listing. A slot in its lock-delay is taken too. */
+/* The slots that have a holder, according to a listing. */
 struct usage {
 	bool has_shards, has_members; /* both: the directory is a group of shards */
 	bool is_taken[CHUBBY_SEMAPHORE_MAX_SLOTS + 1];
@@ -233,23 +233,6 @@ static enum chubby_code admit(struct chubby_semaphore *s, struct attempt *a, uin
 	return number_reopen(s, a, &u);
 }
 
-static enum chubby_code slot_find(void *semaphore, struct attempt *a, struct offer *ret_offer)
-{
-	struct chubby_semaphore *s = semaphore;
-	struct usage u;
-	enum chubby_code code = usage_read(a, &u);
-	uint32_t slot = 1;
-
-	if (code == CHUBBY_OK && (u.generation == 0 || u.generation != s->number.generation))
-		code = number_check(s, a);
-	if (code != CHUBBY_OK || u.taken >= s->number.slots)
-		return code;
-	while (u.is_taken[slot])
-		slot++;
-	ret_offer->node.number = slot;
-	return CHUBBY_OK;
-}
-
 /* Creates an ephemeral file, whose deletion tells the waiters outside the master's line that the
  * slot is free. The result does not matter, because they also poll. */
 static void claim_start(struct chubby_semaphore *s)
@@ -294,9 +277,29 @@ static enum chubby_code slot_take(void *semaphore, struct attempt *a, const stru
 	return CHUBBY_OK;
 }
 
+static enum chubby_code slots_look(void *semaphore, struct attempt *a)
+{
+	struct chubby_semaphore *s = semaphore;
+	struct offer offer = {.has_older_waiters = true};
+	struct usage u;
+	enum chubby_code code = usage_read(a, &u);
+
+	if (code == CHUBBY_OK && (u.generation == 0 || u.generation != s->number.generation))
+		code = number_check(s, a);
+	if (code != CHUBBY_OK)
+		return code;
+	code = CHUBBY_BUSY;
+	while (code == CHUBBY_BUSY && u.taken < s->number.slots &&
+	       ++offer.node.number <= s->number.slots) {
+		if (!u.is_taken[offer.node.number])
+			code = slot_take(s, a, &offer);
+	}
+	return code;
+}
+
 static enum chubby_code enter(struct chubby_semaphore *s, struct attempt *a)
 {
-	const struct search search = {s->slots,     slot_take, slot_find,
+	const struct search search = {s->slots,     slot_take, slots_look,
 				      number_check, s,         "all slots are taken"};
 	enum chubby_code code;
 

@@ -5,7 +5,10 @@
  * expired.
  */
 #include "session/calls.h"
+#include "session/offer.h"
 #include "session/search.h"
+
+#define IDLE_END_CROSSING_NS NS_PER_S
 
 bool session_has_nothing(const struct session *s)
 {
@@ -14,6 +17,11 @@ bool session_has_nothing(const struct session *s)
 	for (const struct call *c = s->calls; c != NULL; c = c->hh.next) {
 		if (c->caller_waits && c->request.handle.size > 0 &&
 		    (c->request.kind != MESSAGE_CLOSE || c->unlocks))
+			return false;
+		/* The end of the session ends a wait for a job, as it ends one for a lock. A
+		 * request that was only just sent may have crossed the end of an idle session. */
+		if (call_wants_offer(c) && c->sent_count > 0 &&
+		    s->now_ns - offer_began_ns(c) > IDLE_END_CROSSING_NS)
 			return false;
 	}
 	return true;

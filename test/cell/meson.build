@@ -263,7 +263,7 @@ cell_tests = [
   ['names-long',       'soak',     600, 'holder forks', 'names --outage 300'],
   ['packages',         'nightly', 3600, 'bench_driver'],
   ['ports-more',       'nightly', 3600, '', 'ports clang_all arm_32'],
-  ['mixed_recipes-0.5', 'soak',    900, '', 'mixed_recipes --release 635be185 queue semaphore'],
+  ['mixed_recipes-0.5', 'soak',    900, '', 'mixed_recipes --release 635be185 queue semaphore lock_delay'],
   ['old_tool',         'nightly', 1200, '', 'old_tool --release 0.2.1+44dc892'],
   ['one_off-long',     'soak',    3000, 'one_off', 'one_off levels_off'],
   ['reap_tool-long',   'nightly',  300, 'holder', 'reap_tool many_files rollback'],

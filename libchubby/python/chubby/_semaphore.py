@@ -34,6 +34,14 @@ class _Number(NamedTuple):
     is_closed: bool  # Earlier versions are kept out, since slots beyond the number are taken.
 
 
+class _Candidates(NamedTuple):
+    """The slots that a waiter may try."""
+
+    slots: list[int]
+    is_watched: bool  # Some waiters watch the directory for free slots.
+    is_listed: bool  # The master is too old to make offers. A listing does not show lock-delays.
+
+
 def _checked_count(count: int) -> int:
     if not 1 <= count <= n.SEMAPHORE_MAX_SLOTS:
         raise ValueError(f"max_leases must be 1 to {n.SEMAPHORE_MAX_SLOTS}, not {count}.")
@@ -136,44 +144,43 @@ class Slots(Source):
                 # A waiter that has no time left for its turn still takes what is free.
                 waits = a.wait_ms() >= 0
                 try:
-                    slot, is_watched = await self._offer(a, waits, arrival, misses)
+                    slots, is_watched, is_listed = await self._candidates(a, waits, arrival, misses)
                 except TimeIsOver:
                     continue
                 except NotFound:
                     await self._check_number(a)
                     continue
-                except ChubbyError as error:
-                    if error.code is not Code.UNIMPLEMENTED:
-                        raise
-                    slot, is_watched = await self._find_free(a), True
-                    if waits and not slot:
-                        await changes.wait(a)
-                if slot and (grant := await self._take(a, slot, is_watched)):
-                    return grant
-                if not slot and not waits:
+                for slot in slots:
+                    if grant := await self._take(a, slot, is_watched):
+                        return grant
+                if not waits and (is_listed or not slots):
                     raise TimeIsOver
-                misses += bool(slot)
+                if is_listed:
+                    await changes.wait(a)
+                misses += bool(slots)
 
     def _owner(self) -> bytes | None:
         return n.encode(self.identifier) if self.identifier else None
 
-    async def _offer(self, a: Attempt, waits: bool, arrival: float,
-                     misses: int) -> tuple[int, bool]:
-        """Returns a slot or 0, and whether some waiters watch the directory for free slots."""
+    async def _candidates(self, a: Attempt, waits: bool, arrival: float,
+                          misses: int) -> _Candidates:
         slot, is_watched = n.u32(), n.flag()
         waited_ms = int((time.monotonic() - arrival) * 1000)
-        await a.ask("offer", (n.encode(self.path), self._count, self._owner(), -1 if waits else 0,
-                              waited_ms, misses), slot, is_watched, waits=waits)
-        return slot.value, is_watched.value
+        try:
+            await a.ask("offer", (n.encode(self.path), self._count, self._owner(),
+                                  -1 if waits else 0, waited_ms, misses), slot, is_watched,
+                        waits=waits)
+            return _Candidates([slot.value] if slot else [], is_watched.value, False)
+        except ChubbyError as error:
+            if error.code is not Code.UNIMPLEMENTED:
+                raise
+        count, taken = (await self._check_number(a)).slots, await self._taken_slots(a)
+        free = sorted(set(range(1, count + 1)).difference(taken))
+        return _Candidates(free if len(taken) < count else [], True, True)
 
     async def _taken_slots(self, a: Attempt) -> list[int]:
         with await Handle.open(a, self.path, n.READ) as directory:
             return _taken(await nodes.entries(a, directory))
-
-    async def _find_free(self, a: Attempt) -> int:
-        count = (await self._check_number(a)).slots
-        taken = await self._taken_slots(a)
-        return min(set(range(1, count + 1)).difference(taken)) if len(taken) < count else 0
 
     async def _take(self, a: Attempt, slot: int, is_watched: bool) -> Grant | None:
         close_collected()

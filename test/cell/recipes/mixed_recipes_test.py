@@ -134,6 +134,24 @@ def semaphore():
 
 
 @case
+def lock_delay():
+    """on the old cell, new clients pass over a slot or job in lock-delay, which looks free"""
+    queue = PATH + "-queue"
+    revoked = "sh", "-c", f'{cells.CHUBBY} revoke --yes "$CHUBBY_LOCK_PATH"; exec sleep 600'
+    shown = "sh", "-c", 'echo "${CHUBBY_SLOT:-$(cat)}"'
+    with mixed() as m:
+        for job in "delayed", "free":
+            m.run("new", "queue", "put", queue, job)
+        for words, next_one in (("lock", "--slots", "2", PATH), "2"), \
+                (("queue", "take", queue), "free"):
+            m.run("new", *words, "--lock-delay", "60", "--", *revoked, status=76)
+            assert m.run("new", *words, "--try", "--", *shown).strip() == next_one
+        subprocess.run([sys.executable, "-B", "-c", IN_PYTHON, '[ "$CHUBBY_SLOT" = 2 ]'],
+                       env=m.cell.env, check=True, timeout=cases.HANG_S)
+        m.run("new", "queue", "take", "--try", queue, status=75)
+
+
+@case
 def shards():
     """shards move between old and new workers in both directions, and are shared evenly"""
     script = exclusively("$CHUBBY_SHARD") + 'echo $CHUBBY_SHARD $$ >>"$0"; exec sleep 600'
