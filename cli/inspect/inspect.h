@@ -58,6 +58,7 @@ struct semaphore_users {
 	struct wire_lock_status lock; /* its holders are those of the slots */
 	struct wire_lock_party holders[SLOTS_MAX];
 	uint32_t slots[SLOTS_MAX]; /* of those holders */
+	uint32_t delayed;          /* slots in a lock-delay; `lock` has the one that ends first */
 	int64_t now_unix_ms;
 };
 

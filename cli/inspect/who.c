@@ -56,13 +56,18 @@ static int who_show_semaphore(const struct cli *c, const struct semaphore_users 
 			json_object_set_new(json_array_get(json_object_get(j, "holders"), i),
 					    "slot", json_integer(u->slots[i]));
 		json_object_set_new(j, "semaphore", json_true());
+		json_object_set_new(j, "slots_in_lock_delay", json_integer(u->delayed));
 		json_object_set_new(j, "held", json_boolean(status == 0));
 		json_object_set_new(j, "now_unix_ms", json_integer((json_int_t)u->now_unix_ms));
 		return print_json(j) != 0 ? 1 : status;
 	}
 	print_bytes(l->path);
-	printf("  semaphore, %" PRIu32 " taken, %" PRIu32 " waiting\n", l->holder_count,
+	printf("  semaphore, %" PRIu32 " taken, %" PRIu32 " waiting", l->holder_count,
 	       l->waiter_count);
+	if (u->delayed > 0)
+		printf(", %" PRIu32 " in lock-delay, the first for %.1f s more", u->delayed,
+		       (double)l->lock_delay_left_ns / NS_PER_S);
+	printf("\n");
 	for (uint32_t i = 0; i < l->holder_count; i++) {
 		char role[16];
 

@@ -29,6 +29,11 @@ static int slot_visit(const struct lock_walk *walk, const struct wire_lock_statu
 		return 0;
 	number = slot_of_name((struct bytes){l->path.data + w->name_at, l->path.size - w->name_at});
 	w->has_slots |= number != 0;
+	if (number != 0 && l->holder_count == 0 && l->lock_delay_ns > 0 &&
+	    (u->delayed++ == 0 || l->lock_delay_left_ns < u->lock.lock_delay_left_ns)) {
+		u->lock.lock_delay_ns = l->lock_delay_ns;
+		u->lock.lock_delay_left_ns = l->lock_delay_left_ns;
+	}
 	if (number == 0 || l->holder_count == 0 || u->lock.holder_count == SLOTS_MAX)
 		return 0;
 	status = lock_complete(w->cli, w->operator, l, w->arena, &slot);
