@@ -12,6 +12,7 @@ endforeach
 foreach name : ['barrier', 'election', 'queue', 'reload', 'semaphore']
   example_programs += executable('example_' + name, name + '.c', dependencies: chubby_dep)
 endforeach
+example_programs += executable('example_offer', 'offers/offer.c', dependencies: chubby_dep)
 foreach name : ['shard_of', 'shards']
   example_programs += executable('example_' + name, 'shards' / name + '.c', dependencies: chubby_dep)
 endforeach

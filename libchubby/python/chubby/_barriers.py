@@ -84,6 +84,8 @@ def _forget(parties: list[Party], party: Party) -> bool:
 
 async def enter(a: Attempt, parties: list[Party], barrier: tuple[str, int], name: str,
                 caller: object, resume: bool) -> bool:
+    if resume and not name:
+        raise ValueError("resume=True requires an identifier, which names the participant.")
     session = a.session
 
     def wait(pointer: n.pointer, wait_ms: int) -> Party:

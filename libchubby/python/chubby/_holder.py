@@ -211,7 +211,8 @@ class Holder(Waiter):
     async def _refuse_own(self, a: Attempt, caller: object, key: object) -> None:
         if any(hold.grant.is_live and hold.is_of_this_job
                for hold in self._ledger.root.own(caller)):
-            raise AlreadyHeld(f"You hold {self.path} already: release it first.")
+            raise AlreadyHeld(f"You hold {self.path} already: release it first. In a thread pool, "
+                              "run each job with contextvars.copy_context().run.")
         held = a.session.held.get(key, [])
         if held and a.wait_ms() >= 0:
             await self._source.refresh(a)

@@ -330,6 +330,7 @@ def recipe_semaphore():
         for slot in 1, 2:
             inside.append(start(c, "semaphore"))
             assert inside[-1].stdout.readline().startswith(f"in slot {slot} with token ")
+            assert start(c, "offer").communicate()[0] == f"offered slot {(slot + 1) % 3}\n"
         third = start(c, "semaphore")
         cells.wait_for("the third to wait", lambda: c.line("/ls/local/downloads"))
         end(inside[1])

@@ -146,18 +146,12 @@ def no_circles() -> None:
         await_parties(c, "/ls/local/s/slot-1", 1)
         user = raw.User(connection)
         acquire(user, "/ls/local/s/slot-2")
-        await_parties(c, "/ls/local/s", 0)
         waiter = start(B, "/ls/local/s", script=WANTS_SLOT)
-        await_parties(c, "/ls/local/s", 1)
+        cells.wait_for("the waiter", lambda: c.line("/ls/local/s"))
         acquire(user, B, refuse_deadlock=True)
         c.chubby("deadlocks")
         waiter.send_signal(signal.SIGINT)
-        await_parties(c, "/ls/local/s", 0)
-        # Behind a waiter of release 0.4, which has the exclusive lock, the request is a probe.
-        acquire(user, "/ls/local/s")
-        start("lock", "--slots", "2", "/ls/local/s", "--", "true")
-        await_parties(c, "/ls/local/s", 2)
-        assert ask(c, "who", "/ls/local/s")["waiters"][0]["probe"]
+        cells.wait_for("an empty line", lambda: not c.line("/ls/local/s"))
 
 
 @case

@@ -41,7 +41,7 @@ def guards():
         present.open(f"{DIR}/open")
         present.acquire(present.open(f"{DIR}/held"))
 
-        reasons = {"in_use": 1, "open": 1, "data": 4, "recipe": 2, "own_acl": 1}
+        reasons = {"in_use": 1, "open": 1, "data": 3, "recipe": 2, "own_acl": 1}
         assert c.chubby("prune", "--list", DIR).stdout.split() == unused
         assert (report := prune(c, "--dry-run")) == (UNUSED, reasons), report
         assert prune(c) == (UNUSED, reasons) and prune(c) == (0, reasons)

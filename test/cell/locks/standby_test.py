@@ -31,8 +31,8 @@ def sessions_of(c, p):
 
 
 def is_queued(c, p):
-    return any(party["pid"] == p.pid for lock in c.locks()
-               for party in lock["holders"] + lock["waiters"])
+    parties = [party for lock in c.locks() for party in lock["holders"] + lock["waiters"]]
+    return any(party["pid"] == p.pid for party in parties + c.line("/ls/local/jobs"))
 
 
 def pause(*processes):

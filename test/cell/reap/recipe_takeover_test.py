@@ -48,8 +48,8 @@ def take_over(c, connection, recipe, skips):
         cells.wait_for("the first worker", lambda: first.started() == pieces)
         second = stack.enter_context(contextlib.closing(Worker(c, name + "-2", arguments)))
         cells.wait_for("the second worker", lambda: second.started() == pieces // 2 and any(
-            party["pid"] == second.process.pid
-            for lock in c.locks() for party in lock["holders"] + lock["waiters"]))
+            party["pid"] == second.process.pid for party in c.line(path) + [
+                party for lock in c.locks() for party in lock["holders"] + lock["waiters"]]))
         if LONG:
             time.sleep(2)  # Any polling reaches its longest interval.
         sessions = [s["session"] for s in json.loads(
