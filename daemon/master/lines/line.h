@@ -75,6 +75,8 @@ const struct node *child_with_prefix(const struct cell *cell, const struct node 
 bool slots_fit(const struct cell *cell, struct bytes path, uint32_t slots);
 bool slots_find(const struct cell *cell, const struct line *l, struct line_search *s,
 		struct job_id *ret_node);
+/* Returns false if the count has fallen below the slots that are locked or offered. */
+bool slots_cover_offers(const struct cell *cell, const struct line *l, struct line_search *s);
 bool slot_is_free(const struct cell *cell, const struct line *l, struct job_id node);
 
 /* ---- jobs.c */

@@ -178,10 +178,15 @@ static bool still_fits(const struct master *m, const struct line *l)
 	       (l->kind == LINE_OF_JOBS || slots_fit(m->cell, l->path, 0));
 }
 
+static int64_t gathered_at(const struct master *m)
+{
+	return m->takeover.began_ns + LINE_GATHER_NS;
+}
+
 static void line_serve(struct master *m, const struct moment *at, struct line *l,
 		       struct line_search *s)
 {
-	const int64_t gathered_ns = m->takeover.began_ns + LINE_GATHER_NS;
+	const int64_t gathered_ns = gathered_at(m);
 	const bool is_gathering = m->session_now_ns < gathered_ns, fits = still_fits(m, l);
 	int64_t wake_ns = is_gathering ? gathered_ns : m->session_now_ns + UNUSED_NS;
 	struct line_waiter *w;
@@ -208,10 +213,24 @@ static void line_serve(struct master *m, const struct moment *at, struct line *l
 
 /* ---- time ----------------------------------------------------------------------------------- */
 
-static void offer_expired(struct master *m, struct offer *o, struct line_search *s)
+/* Returns whether a missed offer may go straight to the next waiters. Otherwise it ends, and
+ * line_serve() decides who gets the node. */
+static bool may_pass_on(struct master *m, const struct moment *at, const struct offer *o,
+			struct line_search *s)
+{
+	const struct line *l = o->line;
+	const struct line_waiter *next = line_first(&l->waiters);
+
+	return next != NULL && o != l->kept_for_older && m->session_now_ns >= gathered_at(m) &&
+	       older_before(m, at, next) == NULL && is_free(m, l, o->node, s) &&
+	       (l->kind == LINE_OF_JOBS || slots_cover_offers(m->cell, l, s));
+}
+
+static void offer_expired(struct master *m, const struct moment *at, struct offer *o,
+			  struct line_search *s)
 {
 	struct line *l = o->line;
-	uint32_t width = o != l->kept_for_older && is_free(m, l, o->node, s) ? 1 : 0;
+	uint32_t width = may_pass_on(m, at, o, s) ? 1 : 0;
 	struct line_waiter *w;
 
 	for (uint32_t i = 0; i < o->misses && width > 0 && width < WIDTH_MAX; i++)
@@ -252,7 +271,7 @@ void lines_tick(struct master *m, const struct moment *at)
 	       (t = timers_expire(&m->lines.timers, m->session_now_ns)) != NULL;
 	     s.steps_left -= ANSWER_STEPS) {
 		if (t->kind == LINE_TIMER_OFFER)
-			offer_expired(m, t->owner, &s);
+			offer_expired(m, at, t->owner, &s);
 		else
 			line_timer_fired(m, t->owner);
 	}

@@ -27,8 +27,10 @@ bool slots_fit(const struct cell *cell, struct bytes path, uint32_t slots)
 	       (slots == 0 || slots == count.slots || n->contents_generation != n->instance);
 }
 
-bool slots_find(const struct cell *cell, const struct line *l, struct line_search *s,
-		struct job_id *ret_node)
+/* Returns how many slots are neither locked nor offered. That is negative if more are than the
+ * count allows, or if there is no valid count. */
+static int64_t slots_left(const struct cell *cell, const struct line *l, struct line_search *s,
+			  struct job_id *ret_node)
 {
 	const struct node *directory = cell_node_at(cell, l->path), *n;
 	bool is_taken[SLOTS_MAX + 1] = {false};
@@ -37,7 +39,7 @@ bool slots_find(const struct cell *cell, const struct line *l, struct line_searc
 	uint32_t taken = 0, first = 0;
 
 	if (count_read(cell, l->path, &count) == NULL)
-		return false;
+		return -1;
 	for (uint32_t i = 0;
 	     i < NAMES_MAX && (n = child_with_prefix(cell, directory, SLOT_PREFIX, after)) != NULL;
 	     i++) {
@@ -52,7 +54,20 @@ bool slots_find(const struct cell *cell, const struct line *l, struct line_searc
 		first = is_taken[slot] ? first : slot;
 	}
 	*ret_node = (struct job_id){.number = first};
-	return taken < count.slots;
+	return (int64_t)count.slots - taken;
+}
+
+bool slots_find(const struct cell *cell, const struct line *l, struct line_search *s,
+		struct job_id *ret_node)
+{
+	return slots_left(cell, l, s, ret_node) > 0;
+}
+
+bool slots_cover_offers(const struct cell *cell, const struct line *l, struct line_search *s)
+{
+	struct job_id unused;
+
+	return slots_left(cell, l, s, &unused) >= 0;
 }
 
 bool slot_is_free(const struct cell *cell, const struct line *l, struct job_id node)
