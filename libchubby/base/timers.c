@@ -54,12 +54,18 @@ void timers_release(struct timers *t)
 void timers_set(struct timers *t, struct timer *timer, int64_t at_ns)
 {
 	timers_cancel(t, timer);
+	timer->at_ns = at_ns;
+	timer->order = t->next_order++;
+	timers_put_back(t, timer);
+}
+
+void timers_put_back(struct timers *t, struct timer *timer)
+{
+	CHECK(timer->position == 0);
 	if (t->count + 2 > t->capacity) {
 		t->capacity = t->capacity == 0 ? 64 : t->capacity * 2;
 		t->heap = mem_realloc_array(t->heap, t->capacity, sizeof(*t->heap));
 	}
-	timer->at_ns = at_ns;
-	timer->order = t->next_order++;
 	t->count++;
 	place(t, t->count, timer);
 	sift_up(t, timer);

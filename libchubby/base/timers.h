@@ -29,6 +29,8 @@ struct timers {
 void timers_release(struct timers *t);
 /* Sets or moves the timer. */
 void timers_set(struct timers *t, struct timer *timer, int64_t at_ns);
+/* Returns a timer that was taken out to its former place, also among equal deadlines. */
+void timers_put_back(struct timers *t, struct timer *timer);
 /* Takes it out; harmless when it is not set. */
 void timers_cancel(struct timers *t, struct timer *timer);
 /* The earliest deadline, or INT64_MAX. */

@@ -166,10 +166,8 @@ uint32_t line_waiters_list(struct master *m, struct bytes path,
 		while (l != NULL && count < LINE_SHOWN_MAX &&
 		       (t = timers_expire(&l->waiters, TIME_NEVER)) != NULL)
 			ret_waiters[count++] = t->owner;
-		for (uint32_t i = first; i < count; i++) {
-			t = &ret_waiters[i]->call->line_waiter->place;
-			timers_set(&l->waiters, t, t->at_ns);
-		}
+		for (uint32_t i = first; i < count; i++)
+			timers_put_back(&l->waiters, &ret_waiters[i]->call->line_waiter->place);
 	}
 	return count;
 }
