@@ -127,7 +127,7 @@ struct open_call {
 			bool is_stamped;
 		} claim;
 		struct wire_prune_batch prune;
-		struct line_waiter *line_waiter; /* OFFER; owned until line_call_remove() */
+		struct line_waiter *line_waiter; /* OFFER; owned; NULL once it has left */
 		enum lock_mode mode;             /* ACQUIRE */
 		uint64_t ticket;                 /* WAIT */
 		struct watch *watch;             /* WATCH; owned until watch_free() */

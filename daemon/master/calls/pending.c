@@ -121,6 +121,8 @@ void call_done(struct master *m, struct open_call *c)
 		free(c->multi.acquired);
 	if (c->kind == MESSAGE_REVOKE_LOCK)
 		free(c->revoking);
+	if (c->kind == MESSAGE_OFFER)
+		free(c->line_waiter);
 	free(c->subject);
 	quota_call_done(c);
 	free(c);

@@ -32,10 +32,7 @@ static struct line *line_ensure(struct lines *all, enum line_kind kind, struct b
 void line_free(struct master *m, struct line *l)
 {
 	struct lines *all = &m->lines;
-	struct line_waiter *w;
 
-	while ((w = line_first(&l->waiters)) != NULL || (w = line_first(&l->tries)) != NULL)
-		line_call_remove(m, w->call);
 	job_index_retire(all, l->jobs);
 	l->jobs = NULL;
 	while (l->offers != NULL)
@@ -65,6 +62,9 @@ bool line_fits(const struct cell *cell, struct bytes path, uint32_t slots)
 
 void lines_stop(struct master *m)
 {
+	/* There can be too many waiters to visit now. Each one is freed with its call. */
+	HASH_CLEAR(hh, m->lines.by_key);
+	m->lines.waiter_count = 0;
 	for (int kind = 0; kind < LINE_KINDS; kind++) {
 		while (m->lines.by_path[kind] != NULL)
 			line_free(m, m->lines.by_path[kind]);

@@ -98,6 +98,7 @@ void jobs_describe(struct master *m, struct line *l, struct wire_offer *offer);
 
 /* ---- line.c */
 struct line *line_find(const struct lines *all, enum line_kind kind, struct bytes path);
+/* The line must have no waiters, unless the mastership ends. */
 void line_free(struct master *m, struct line *l);
 /* Has the line served in the next tick, if it has waiters. */
 void line_wake(struct lines *all, struct line *l);
