@@ -34,6 +34,8 @@ endforeach
 
 claims_world_dep = declare_dependency(sources: 'claims/claims_world.c',
   dependencies: fixtures['master'])
+lines_world_dep = declare_dependency(sources: 'lines/lines_world.c',
+  dependencies: fixtures['master'])
 
 # The engine's tests have the simulator's hosts, and their fixture stands between these and engine.
 engine_wrapped = []
@@ -87,6 +89,7 @@ unit_tests = {
     'session_invariants': [session_dep],
     'session_lock': [session_dep],
     'session_moved': [session_dep],
+    'session_offer': [session_dep],
     'session_order': [session_dep],
     'session_seek': [session_dep],
     'session_silence': [session_dep],
@@ -160,6 +163,11 @@ unit_tests = {
     'master_absence': [master_dep, claims_world_dep],
     'master_stamps': [master_dep, claims_world_dep],
     'cell_claims': [cell_dep, fixtures['cell']],
+  },
+  'lines': {
+    'master_jobs': [master_dep, lines_world_dep],
+    'master_offers': [master_dep, lines_world_dep],
+    'master_waiters': [master_dep, lines_world_dep],
   },
   'master': {
     'access': [master_dep],
