@@ -261,7 +261,7 @@ static int usage(void)
 		"       sim --scenario FILE [--trace] [--mutant N]\n"
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
 		"          replace rollback spoilt unreached transfer gateways guests\n"
-		"          gray gray-chaos overload neighbours claims claims-chaos deaths\n"
+		"          gray gray-chaos overload neighbours claims claims-chaos deaths lines\n"
 		"          of the cell alone: bare calm liar busy wild\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {
 		if (sim_mutant_name((enum sim_mutant)i) != NULL)

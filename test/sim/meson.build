@@ -10,6 +10,7 @@ foreach folder, names : {
   'fleet': ['fleet'],
   'capacity': ['apps', 'checks'],
   'claims': ['checks', 'claims'],
+  'lines': ['apps', 'checks'],
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
     'client_calls', 'locker', 'pruner', 'reaper', 'visitors', 'watcher'],
@@ -90,6 +91,16 @@ foreach mutant : sanitized ? [] : [600, 601, 602, 603, 604, 605, 606, 607, 608, 
   test('sim-claims-bites-@0@'.format(mutant), sim_mutants_exe, suite: ['sim', 'slow'], timeout: 300,
     args: ['--profile', 'claims', '--seeds', '1..400', '--until', '300s', '--replicas', '3',
       '--spares', '0', '--clients', '2', '--mutant', mutant.to_string()])
+endforeach
+
+lines = ['--profile', 'lines', '--replicas', '3', '--spares', '0', '--clients', '10']
+test('sim-lines', sim_exe, args: lines + ['--seeds', sanitized ? '1..2' : '1..6'], suite: 'sim',
+  timeout: 120)
+test('sim-lines-long', sim_exe, args: lines + ['--seeds', '1..300'], suite: ['sim', soak],
+  timeout: 3000)
+foreach mutant : sanitized ? [] : ['670', '671', '672', '673', '674', '675']
+  test('sim-lines-bites-' + mutant, sim_mutants_exe, suite: ['sim', 'slow'], timeout: 300,
+    args: lines + ['--seeds', '1..100', '--mutant', mutant])
 endforeach
 
 # Gray faults last long, so these runs do too. At night they add up to more than 500 hours.

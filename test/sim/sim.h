@@ -9,6 +9,7 @@
  *   world/     hosts, their disks and clocks, the network, and the faults
  *   capacity/  a writer that keeps the cell full, and the bystanders that must be served
  *   claims/    jobs that hold locks for a stated time, and their invariants
+ *   lines/     apps that wait for offers of slots and jobs, and their invariants
  *   gray/      lasting gray faults, and the bystander whose progress is checked during them
  *   members/   the operator who changes the members
  *   apps/      the clients, and what they ask
@@ -95,6 +96,7 @@ struct sim_profile {
 	bool neighbours;        /* bystanders and bulk clients: gateways/neighbours.c */
 	bool lockers;           /* ephemeral locks: locker.h */
 	bool claims;            /* locks with a time to live: claims.h */
+	bool lines;             /* offers of slots and jobs: lines.h */
 	bool reaper;            /* crashed apps are reported dead: reaper.h */
 	bool fills;             /* a writer keeps the cell full: capacity.h */
 	bool trims;
@@ -510,6 +512,7 @@ struct world {
 	struct sim_capacity *capacity; /* owned; likewise */
 	struct sim_gray *gray;         /* owned; likewise */
 	struct sim_claims *claims;     /* owned; likewise */
+	struct sim_lines *lines;       /* owned; likewise */
 	struct sim_reaper *reaper;     /* owned; likewise */
 	struct sim_scenario *scenario; /* borrowed; NULL: the seed alone decides */
 	uint64_t trace_hash, steps, elections, snapshots;

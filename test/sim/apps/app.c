@@ -4,6 +4,7 @@
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "claims/claims.h"
+#include "lines/lines.h"
 #include "fleet/fleet.h"
 #include "gateways/gateways.h"
 #include "gray/gray.h"
@@ -56,6 +57,7 @@ static void send(struct world *w, struct sim_app *a, const struct session_action
 
 	sim_watcher_name_held(a, &r);
 	sim_locker_sends(w, a, &r);
+	sim_lines_app_sent(w, a, &r);
 	sim_order_sent(a, &r);
 	buffer_init(&bytes, WIRE_MESSAGE_MAX_BYTES);
 	if (wire_encode_client_envelope(action->call_id, &r, &bytes) != ERROR_OK)
@@ -158,6 +160,8 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 			a->answered_ns = w->now_ns;
 			if (a->visitor != NULL)
 				sim_visitor_done(w, a, &action->reply);
+			else if (w->lines != NULL)
+				sim_lines_app_done(w, a, &action->reply);
 			else if (w->capacity != NULL)
 				sim_capacity_app_done(w, a, &action->reply);
 			else if (sim_is_gray_app(w, a->index))

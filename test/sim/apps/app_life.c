@@ -9,6 +9,7 @@
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
 #include "gray/gray.h"
+#include "lines/lines.h"
 #include "scenario/scenario.h"
 #include "world/restored.h"
 
@@ -101,6 +102,8 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 		sim_visitor_begin(w, a, &config);
 	if (sim_is_gray_app(w, a->index)) {
 		sim_gray_app_begin(w, a, &config);
+	} else if (w->lines != NULL) {
+		sim_lines_app_begin(w, a);
 	} else if (w->capacity != NULL) {
 		sim_capacity_app_begin(w, a, &config);
 	} else if (a->gateway == NULL) {
@@ -276,6 +279,10 @@ void sim_app_act(struct world *w, struct sim_app *a)
 	}
 	if (sim_is_gray_app(w, a->index)) {
 		sim_gray_app_act(w, a);
+		return;
+	}
+	if (w->lines != NULL) {
+		sim_lines_app_act(w, a);
 		return;
 	}
 	if (w->capacity != NULL) {

@@ -4,6 +4,7 @@
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "claims/claims.h"
+#include "lines/lines.h"
 #include "gateways/gateways.h"
 
 #include <string.h>
@@ -339,6 +340,7 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 	sim_check_cachers_end(w);
 	sim_check_lockers_end(w, master->cell, late);
 	sim_capacity_check_end(w);
+	sim_lines_check_end(w);
 	sim_claims_check_end(w, master->cell);
 	sim_gateways_check_end(w);
 	sim_server_counters(master, &counters);

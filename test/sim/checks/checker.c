@@ -8,6 +8,7 @@
 #include "apps/watcher.h"
 #include "apps/reaper.h"
 #include "claims/claims.h"
+#include "lines/lines.h"
 #include "gateways/gateways.h"
 #include "members/members.h"
 #include "scenario/scenario.h"
@@ -277,6 +278,7 @@ static void canon_append(struct host *h, const struct entry *e, const struct out
 	sim_check_epoch_clock(h, e);
 	sim_reaper_applied(h->world, h->cell, e, o);
 	sim_claims_applied(h->world, h->cell, e, o);
+	sim_lines_applied(h->world, h->cell, e, o);
 	if (sim_claim_as_acquire(h->world, e, o, &acquire)) {
 		e = &acquire.entry;
 		o = &acquire.outcome;

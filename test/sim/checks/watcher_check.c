@@ -119,7 +119,8 @@ static void locks_compare(struct world *w, const struct cell *c, const struct en
 void sim_changes_applied(struct world *w, const struct cell *c, const struct entry *e,
 			 const struct outcome *o)
 {
-	if (w->apps == NULL || o->repeated)
+	/* The apps of lines watch nothing, and their paths are too long for these records. */
+	if (w->apps == NULL || w->lines != NULL || o->repeated)
 		return;
 	w->apps->changes->epoch = cell_meta(c)->epoch.n;
 	for (uint32_t i = 0; i < o->effect_count; i++) {

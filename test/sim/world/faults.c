@@ -369,6 +369,8 @@ void sim_fault(struct world *w, uint64_t fault)
 	case FAULT_WALL:
 		/* Moves the wall clock by up to an hour, forward or back: only what is displayed
 		 * and the first revision of an epoch may change. */
+		if (w->lines != NULL)
+			break;
 		w->hosts[rng_below(&w->fault_rng, w->host_count)].wall_offset_ms +=
 			rng_between(&w->fault_rng, -WALL_STEP_MS, WALL_STEP_MS);
 		break;

@@ -136,6 +136,9 @@ void sim_host_start(struct host *h)
 	h->storage_failed = false;
 	h->epoch.n = 0;
 	h->wall_offset_ms = INT64_C(1700000000000) + rng_between(&w->host_rng, -3600000, 3600000);
+	if (w->options->profile->lines)
+		h->wall_offset_ms = INT64_C(1700000000000) +
+				    (w->now_ns - sim_host_now(h)) / NS_PER_MS;
 	if (w->options->profile->rolls_all_back)
 		sim_rollback_set_clock(h);
 	sim_hash(w, h->index, h->process, h->disk.newest.n);

@@ -82,6 +82,14 @@ static const struct sim_profile profiles[] = {
 		.gray = true, .full = true, .lockers = true, .claims = true, SEVERAL,
 	},
 	{
+		/* Offers of slots and jobs. Only masters fail, so offers must come on time. */
+		.name = "lines",
+		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,
+		.crash_mean_ns = 15 * NS_PER_S, .resign_mean_ns = 10 * NS_PER_S,
+		.drift_ppm = DRIFT_PPM_DEFAULT, .masters_only = true, .trims = true,
+		.full = true, .lines = true,
+	},
+	{
 		/* A writer keeps the cell full, among crashes, partitions and snapshots. */
 		.name = "capacity",
 		.delay_max_ns = 2 * NS_PER_MS, .sync_max_ns = 3 * NS_PER_MS,

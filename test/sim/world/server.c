@@ -7,6 +7,7 @@
 #include "apps/watcher.h"
 #include "apps/reaper.h"
 #include "claims/claims.h"
+#include "lines/lines.h"
 #include "gateways/gateways.h"
 #include "members/members.h"
 
@@ -86,6 +87,7 @@ static void send_reply(struct host *h, const struct engine_answer *out)
 			 h->id.n, (unsigned long long)out->call.n);
 		return;
 	}
+	sim_lines_reply(h, c->id, out->reply);
 	if (c->stolen && out->reply->error == ERROR_OK)
 		sim_fail(h->world, "r%u carries out %s for a client that does not own the session",
 			 h->id.n, message_kind_name(out->reply->kind));
@@ -197,6 +199,7 @@ static void ask_as(struct host *h, const struct server_call *c, struct request *
 	snprintf(name, sizeof(name), "spiffe://sim/client/%u", c->app);
 	r->principal = bytes_of_text(is_operators(c->question) ? "uid:0" : name);
 	sim_claims_request(c->app, r);
+	sim_lines_request(h, id, c->app, c->life, r);
 	sim_waits_request(h, &h->server->waits, c->app, r);
 	sim_gateways_request(h->world, r);
 	engine_request(h->engine, sim_host_time(h), (struct call_id){id},
@@ -260,6 +263,7 @@ void sim_server_pipe_closed(struct host *h, uint64_t pipe)
 	HASH_ITER(hh, h->server->calls, c, next) {
 		if (c->pipe != pipe || c->question != 0)
 			continue;
+		sim_lines_reply(h, c->id, NULL);
 		engine_call_gone(h->engine, (struct call_id){c->id});
 		HASH_DEL(h->server->calls, c);
 		free(c);

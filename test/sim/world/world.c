@@ -3,6 +3,7 @@
 #include "apps/watcher.h"
 #include "apps/reaper.h"
 #include "claims/claims.h"
+#include "lines/lines.h"
 #include "fleet/fleet.h"
 #include "gateways/gateways.h"
 #include "gray/gray.h"
@@ -112,6 +113,7 @@ static void probe(struct world *w)
 	sim_gray_probe(w);
 	sim_capacity_probe(w);
 	sim_claims_probe(w);
+	sim_lines_probe(w);
 	sim_reaper_probe(w);
 	if (w->now_ns - w->served_ns > NS_PER_S)
 		w->masterless_ns = w->now_ns;
@@ -341,6 +343,7 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	sim_gray_begin(w);
 	sim_capacity_begin(w);
 	sim_claims_begin(w);
+	sim_lines_begin(w);
 	sim_reaper_begin(w);
 	if (options->profile->full)
 		sim_apps_start(w);
@@ -428,6 +431,7 @@ void sim_world_release(struct world *w)
 	free(w->capacity);
 	sim_claims_release(w);
 	free(w->reaper);
+	free(w->lines);
 	sim_checker_free(w->checker);
 	sim_members_release(w);
 	sim_state_release(&w->backup);
