@@ -316,3 +316,12 @@ void host_close_stream(struct host *h, uint64_t stream)
 	take_answers(h);
 	part_end(h, began, &h->figures.event);
 }
+
+void host_resign(struct host *h)
+{
+	const uint64_t began = part_begin(h);
+
+	engine_resign(h->engine, h->at);
+	take_answers(h);
+	part_end(h, began, &h->figures.event);
+}

@@ -64,6 +64,7 @@ void host_weigh(struct host *h);
  * A request without a principal is the client's. */
 void host_send(struct host *h, uint64_t stream, struct request r);
 void host_close_stream(struct host *h, uint64_t stream);
+void host_resign(struct host *h);
 
 /* Runs turns until nothing is left to do now, or for that time. */
 void host_settle(struct host *h);

@@ -18,8 +18,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static const struct limit_row *const tables[] = {session_rows,  node_rows,  lock_rows,
-						 operator_rows, znode_rows, claim_rows};
+static const struct limit_row *const tables[] = {session_rows, node_rows,  lock_rows, operator_rows,
+						 znode_rows,   claim_rows, line_rows};
 
 /* Returns the row with that number, or NULL. */
 static const struct limit_row *row_at(size_t number)

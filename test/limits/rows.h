@@ -28,6 +28,6 @@ struct limit_row {
 	}
 
 extern const struct limit_row session_rows[], node_rows[], lock_rows[], operator_rows[],
-	znode_rows[], claim_rows[];
+	znode_rows[], claim_rows[], line_rows[];
 
 #endif
