@@ -54,6 +54,7 @@ static const struct question {
 	{MESSAGE_WATCH, NULL, 0, false},
 	{MESSAGE_CONTENDERS, NULL, 0, false},
 	{MESSAGE_CONTENDERS, "with a path", 0, true},
+	{MESSAGE_OFFER, NULL, 0, false},
 	{MESSAGE_CLAIM, NULL, 0, false},
 	{MESSAGE_CLAIM, "of a new node", 0, true},
 	{MESSAGE_EXTEND, NULL, 0, false},
@@ -164,6 +165,15 @@ static void fill_for_claims(const struct question *q, struct request *r)
 		};
 }
 
+/* The directory is no semaphore, so the call is not held. Rights are checked before that. */
+static void fill_for_offer(const struct question *q, struct request *r)
+{
+	if (q->kind != MESSAGE_OFFER)
+		return;
+	r->offer.path = bytes_of_text("/ls/local/data");
+	r->offer.slots = 1;
+}
+
 static void fill_for_death(struct world *w, const struct question *q, struct request *r)
 {
 	static uint8_t id[WIRE_CELL_ID_BYTES];
@@ -268,6 +278,7 @@ static bool is_served(const struct question *q, const char *who)
 	r.session = session_of(&w, who[0] != '\0' ? who : ADMINISTRATOR);
 	fill(&w, q, who, &r, &op);
 	fill_for_claims(q, &r);
+	fill_for_offer(q, &r);
 	fill_for_death(&w, q, &r);
 	if (is_elsewhere(q->kind)) {
 		allowed = !master_refuses(w.master, &r, &refusal, why);

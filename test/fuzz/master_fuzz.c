@@ -242,6 +242,8 @@ static void fill_in(struct world *w, struct feed *f, uint8_t choice, struct requ
 		r->epoch = cell_meta(w->cell)->epoch;
 	if (choice & 128)
 		fill_in_guest(w, r);
+	if (choice & 128 && r->kind == MESSAGE_OFFER)
+		r->offer.path = bytes_of_text("/ls/local/a");
 	if (choice & 128 && r->kind == MESSAGE_OPEN) {
 		static const char *const paths[] = {"/ls/local/a", "/ls/local/b", "/ls/local/a/c",
 						    "/ls/local"};

@@ -21,6 +21,7 @@ fuzz_targets = {
   'path': [[wire_dep], 40000],
   'paxos': [[codec_dep], 5000],
   'promise': [[store_dep], 2000],
+  'recipe_nodes': [[], 20000],
   'record': [[store_dep], 20000],
   'reply': [[fixtures['wire']], 20000],
   'request': [[fixtures['wire']], 20000],

@@ -261,6 +261,10 @@ static void write_texts(void)
 	     "domain = a.b.\n[c]\nservers = a:1,\n b:2\ntls = /d\n[e]\ntls = none\n"
 	     "id = 000102030405060708090a0b0c0d0eff\n");
 	seed_write("cells", "dns", (struct bytes){dns, sizeof(dns) - 1});
+	text("recipe_nodes", "slot", "slot-256\n0 then 3");
+	text("recipe_nodes", "batch", "batch-00000000000000000007\n5 1000");
+	text("recipe_nodes", "tries", "job-00000000000000000009.tries\n3 2");
+	text("recipe_nodes", "failed", "job-00000000000000000009.failed-4\n");
 	text("servers", "three", "127.0.0.1:7401,[::1]:7402 host.example:65535");
 	text("servers", "wrong", "host:0,:1,host");
 	text("servers", "socket", "unix:/run/chubby/socket, a:1");

@@ -264,6 +264,44 @@ static void write_claims(void)
 	buffer_release(&b);
 }
 
+/* A session makes a queue with one job and a semaphore, and asks for both more than once. */
+static void write_offers(void)
+{
+	static const char *const paths[] = {
+		"/ls/local/a", "/ls/local/a/batch-00000000000000000001", "/ls/local/a/slots",
+		"/ls/local/a/batch-00000000000000000001/job-00000000000000000009"};
+	struct buffer b, body;
+
+	buffer_init(&b, 2048);
+	buffer_init(&body, 1024);
+	PUT(&b, 0);
+	put_request(&b, MESSAGE_CREATE_SESSION, 0, 1, BYTES_NONE);
+	PUT(&b, 0, 9);
+	for (uint32_t i = 0; i < 12; i++) {
+		struct request r = {.kind = MESSAGE_OFFER,
+				    .offer = {.path = bytes_of_text(paths[0]),
+					      .slots = i % 2,
+					      .waiter = i % 5,
+					      .wait_ns = i < 10 ? 2 * NS_PER_S : 0}};
+
+		if (i < 4)
+			r = (struct request){.kind = MESSAGE_OPEN,
+					     .open = {.path = bytes_of_text(paths[i]),
+						      .handle_number = {i + 1},
+						      .create = WIRE_CREATE_MAY,
+						      .kind = i < 2 ? WIRE_NODE_DIRECTORY
+								    : WIRE_NODE_FILE,
+						      .contents = bytes_of_text(i < 2 ? "" : "1")}};
+		buffer_clear(&body);
+		CHECK(wire_encode_request(&r, &body) == ERROR_OK);
+		put_request(&b, r.kind, 1, 1, buffer_view(&body));
+		PUT(&b, 0, 0, 9, 4, 9);
+	}
+	write_buffer("master", "offers", &b);
+	buffer_release(&body);
+	buffer_release(&b);
+}
+
 /* Two sessions, one lock; a holder, a waiter, a failover, and a client that goes. */
 static void write_master(void)
 {
@@ -349,6 +387,7 @@ void seed_machines(void)
 	write_session();
 	write_master();
 	write_claims();
+	write_offers();
 	write_gateway();
 	write_records();
 	write_promises();

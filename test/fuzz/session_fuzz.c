@@ -249,6 +249,8 @@ static void call(struct life *l, struct feed *f)
 	/* Half of these calls are watches. */
 	if (kind == MESSAGE_READ_DIR && deadline % 2 == 1)
 		r.kind = kind = MESSAGE_WATCH;
+	if (kind == MESSAGE_CHECK_SEQUENCER && deadline % 2 == 1)
+		r.kind = kind = MESSAGE_OFFER;
 	if (l->call_count == CALLS_MAX || (kind == MESSAGE_CLOSE && l->handles == 0))
 		return;
 	if (wire_decode_request(kind, feed_run(f), &l->arena, &r, &trouble) != ERROR_OK)

@@ -66,6 +66,16 @@ def renew_request(u):
     return pb.RenewRequest(header=u.header(), handle=root, guests=[guest])
 
 
+def offer_request(u):
+    """The semaphore has so many free slots that no mutant of this request has to wait."""
+    u.names += 1
+    path = f"/ls/local/q{u.id}-{u.names}"
+    u.raw.good("Open", u.open_request(path, kind=pb.NODE_DIRECTORY))
+    u.raw.good("Open", u.open_request(f"{path}/slots", kind=pb.NODE_FILE, contents=b"256"))
+    return pb.OfferRequest(header=u.header(), path=path, slots=256, owner="o", waited_ms=1,
+                           take_ms=1, waiter=1)
+
+
 def claim_request(u):
     u.names += 1
     return pb.ClaimRequest(
@@ -105,6 +115,7 @@ GOOD = {
     "CheckSequencer": lambda u: pb.CheckSequencerRequest(
         sequencer=u.acquire(u.fresh()).grant.sequencer, cell="local"),
     "Contenders": lambda u: pb.ContendersRequest(header=u.header(), handle=held(u)),
+    "Offer": offer_request,
     "ReportDeath": lambda u: pb.ReportDeathRequest(
         cell="local", cell_id=u.raw.good("FindMaster", pb.FindMasterRequest()).cell_id,
         session_id=User(u.raw, 1000).id, skip_lock_delay=True),
@@ -163,7 +174,7 @@ NEEDED = {
     "Extend.header": "OK", "Extend.path": "INVALID_PATH", "Extend.id": "INVALID_ARGUMENT",
     "Unclaim.header": "OK", "Unclaim.path": "INVALID_PATH", "Unclaim.id": "INVALID_ARGUMENT",
     "Claim.life_ms": "INVALID_ARGUMENT", "Extend.life_ms": "INVALID_ARGUMENT",
-    "SetQuota.path": "INVALID_PATH", "Prune.path": "INVALID_PATH",
+    "SetQuota.path": "INVALID_PATH", "Prune.path": "INVALID_PATH", "Offer.path": "INVALID_PATH",
     "Acquire.mode": "INVALID_ARGUMENT", "RevokeLock.path": "INVALID_PATH",
     "CheckAccess.path": "INVALID_PATH",
     "EndSessionOf.session_id": "NOT_FOUND",
