@@ -147,6 +147,7 @@ void line_withdraw(struct master *m, struct session_id session, uint64_t id)
 	const struct line_waiter_key key = {session.n, id};
 	struct line_waiter *w;
 
+	/* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): all bytes are set */
 	HASH_FIND(hh, m->lines.by_key, &key, sizeof(key), w);
 	if (w != NULL)
 		line_waiter_refuse(m, w, ERROR_CANCELLED, "the waiter has left the line");

@@ -6,7 +6,7 @@
 #include "wire/handle.h"
 
 #define STEPS_IN_A_TICK 4096
-#define ANSWER_STEPS 16
+#define ANSWER_STEPS INT64_C(16)
 /* A line without waiters keeps its index for this long. */
 #define UNUSED_NS (60 * NS_PER_S)
 /* From its second miss on, an offer goes to this many times more waiters. A frozen machine can

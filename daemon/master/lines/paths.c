@@ -39,6 +39,8 @@ const struct node *child_with_prefix(const struct cell *cell, const struct node 
 		return NULL;
 	n = cell_child_after(cell, directory->instance,
 			     bytes_compare(after, first) > 0 ? after : first);
-	name = n != NULL ? node_name(n) : BYTES_NONE;
+	if (n == NULL)
+		return NULL;
+	name = node_name(n);
 	return name.size >= first.size && memcmp(name.data, prefix, first.size) == 0 ? n : NULL;
 }
