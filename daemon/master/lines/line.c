@@ -52,6 +52,17 @@ void line_wake(struct lines *all, struct line *l)
 		DL_APPEND(all->due, l);
 }
 
+bool line_has_waiters(const struct lines *all, struct bytes path)
+{
+	for (int kind = 0; kind < LINE_KINDS; kind++) {
+		const struct line *l = line_find(all, (enum line_kind)kind, path);
+
+		if (l != NULL && l->waiters.count > 0)
+			return true;
+	}
+	return false;
+}
+
 bool line_fits(const struct cell *cell, struct bytes path, uint32_t slots)
 {
 	const struct node *n = cell_node_at(cell, path);

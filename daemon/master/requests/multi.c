@@ -18,6 +18,7 @@
 #include <stdio.h>
 
 #include "master/master_internal.h"
+#include "master/requests/offer.h"
 #include "wire/handle.h"
 #include "wire/path.h"
 
@@ -245,6 +246,9 @@ static struct multi_op *resolve_ops(struct master *m, struct inbound *in, uint32
 			why = release_first;
 			e = ERROR_UNAVAILABLE;
 		}
+		if (e == ERROR_OK && ops[i].kind == MULTI_DELETE &&
+		    (why = offer_forbids_deletion(m, in, ops[i].path)) != NULL)
+			e = ERROR_LOCK_HELD;
 		if (e == ERROR_OK && is_guard(op->kind) && operations) {
 			why = "guards come before operations";
 			e = ERROR_INVALID_ARGUMENT;

@@ -3,6 +3,7 @@
  * the cell under the master lease; changes are proposed.
  */
 #include "master/master_internal.h"
+#include "master/requests/offer.h"
 #include "master/requests/open_lock.h"
 #include "master/requests/prune.h"
 #include "wire/handle.h"
@@ -701,6 +702,7 @@ void delete_request(struct master *m, struct inbound *in)
 		.lowest_unanswered = r->lowest_unanswered,
 		.node_delete = {.expected_generation = r->delete_node.expected_generation},
 	};
+	const char *why;
 
 	if (r->delete_node.handle_if_unused.size > 0) {
 		delete_unused_request(m, in);
@@ -710,6 +712,11 @@ void delete_request(struct master *m, struct inbound *in)
 		return;
 	if (in->node->path.size == 1) {
 		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT, "the cell's root stays");
+		return;
+	}
+	why = offer_forbids_deletion(m, in, in->node->path);
+	if (why != NULL) {
+		reply_error(m, in->call, r->kind, ERROR_LOCK_HELD, why);
 		return;
 	}
 	e.node_delete.instance = in->node->instance;

@@ -37,3 +37,13 @@ void offer_request(struct master *m, struct inbound *in)
 	quota_call(c, in->lease->quota, QUOTA_HELD);
 	line_join(m, in, c);
 }
+
+const char *offer_forbids_deletion(const struct master *m, const struct inbound *in,
+				   struct bytes path)
+{
+	/* An earlier copy of the request may be in the log, so this one must not be refused. */
+	return line_has_waiters(&m->lines, path) &&
+			       !order_may_repeat(&in->lease->order, in->r->number)
+		       ? "clients wait for its slots or jobs: stop them first"
+		       : NULL;
+}

@@ -192,6 +192,9 @@ def queue():
         c.refuses(75, "no job is free", "queue", "take", "--try", path)
         idle = begin(c, "queue", "take", path, "--", "sh", "-c", 'cat; echo " $CHUBBY_JOB"')
         await_line(c, path, 1)
+        # The worker would create the directory again, without its ACL.
+        c.refuses(1, "workers wait", "rm", "-r", path)
+        c.refuses(1, "clients wait", "rm", path)
         c.fail_over()
         number = json_of(c, "queue", "put", path, "-5")["job"]
         assert idle.end() == f"-5 {number}\n"
