@@ -21,9 +21,10 @@
 #include "locks.h"
 #include "support/session_file.h"
 
-/* Each failed job adds this to the backoff. A few invalid jobs look like a broken worker, so an
- * exponential backoff would stall a healthy worker for minutes. */
+/* Each failed job adds this to the backoff. A few invalid jobs look like a broken worker, so the
+ * backoff doubles only after a long run of them. */
 #define BACKOFF_STEP_MS 100
+#define BACKOFF_DOUBLES_FROM_MS 1500
 /* A job that has failed before is probably at fault, so it raises the backoff only so far. */
 #define BACKOFF_RETRIED_MS 400
 #define RETRY_NS NS_PER_S
@@ -111,7 +112,8 @@ static void drain_begin(struct pool *p, int status)
 static void backoff_raise(struct pool *p, bool is_first_attempt)
 {
 	if (is_first_attempt || p->backoff_ms < BACKOFF_RETRIED_MS)
-		p->backoff_ms += BACKOFF_STEP_MS;
+		p->backoff_ms += p->backoff_ms < BACKOFF_DOUBLES_FROM_MS ? BACKOFF_STEP_MS
+									 : p->backoff_ms;
 	if (p->backoff_ms > p->options->max_backoff_ms)
 		p->backoff_ms = p->options->max_backoff_ms;
 	if (p->backoff_ms == 0)

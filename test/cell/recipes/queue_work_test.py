@@ -215,7 +215,7 @@ def broken_worker(c):
     path = queue(c, *"x" * 60)
     began = time.monotonic()
     worker = start(c, "work", path, "exit 1", "--jobs", "8")
-    await_message(worker, "backing off for 1.6s")
+    await_message(worker, "backing off for 3")
     stop(worker)
     took, dead = time.monotonic() - began, len(jobs(c, path, "dead"))
     # Up to 12 jobs can start before the backoff exceeds 0.4 s, and each later job waits longer.
