@@ -75,7 +75,8 @@ def counted():
 def distant():
     """at a 20 ms round trip, 64 clients keep 70 % of 32 slots busy, and do 70 jobs a second"""
     port = int(world.cell.env["CHUBBY_SERVERS"].rsplit(":", 1)[1])
-    for use, least in (slot_in_c, 0.7 * 32 / WORK_S), (slot_in_python, 0.7 * 32 / WORK_S), (job, 70):
+    cycles = 0.7 * 32 / WORK_S
+    for use, least in (slot_in_c, cycles), (slot_in_python, cycles), (job, 70):
         where = prepared(use, 32, int(64 / WORK_S * (WARM_S + MEASURED_S + 1)))
         start = time.monotonic() + WARM_S
 

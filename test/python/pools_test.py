@@ -78,3 +78,22 @@ def real_reentry() -> None:
 
     request()
     submit(one, request).result(PATIENCE_S)
+
+
+@case
+def acquired_again() -> None:
+    """a block that spans several jobs releases the hold that has replaced its own"""
+    lock = client.lock(path())
+
+    def dependency() -> Iterator[None]:
+        with lock:
+            yield
+
+    def again() -> None:
+        lock.release()
+        lock.acquire()
+
+    block = dependency()
+    for step in lambda: next(block), again, lambda: next(block, None):
+        submit(one, step).result(PATIENCE_S)
+    assert not lock.contenders()

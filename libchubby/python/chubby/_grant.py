@@ -177,7 +177,7 @@ class Grant:
         try:
             await self.end(a, self._release_or_close)
         except OutcomeUnknown:
-            self.why_lost = "its lease or session has ended before the cell confirmed the release"
+            self.why_lost = "its lease or session ended before the cell confirmed the release"
             raise self.loss() from None
 
     async def _release_or_close(self, a: Attempt) -> None:

@@ -289,8 +289,10 @@ class Holder(Waiter):
         block = self._ledger.block(caller, generator)
         hold = block
         if block is None or not block.is_open:  # The body may have released, and acquired again.
-            bare = [hold for hold in self._ledger.root.own(caller)
-                    if not hold.is_in_block and hold.is_of_this_job]
+            # A thread of a pool may also have acquired for other jobs.
+            bare = [hold for hold in self._ledger.root.own(caller) if not hold.is_in_block]
+            bare = [hold for hold in bare if hold.is_of_this_job] or [
+                hold for hold in bare if block is None or hold.replaces(block)]
             hold = bare[-1] if bare else block
         if hold is None:
             if not is_in_haste:

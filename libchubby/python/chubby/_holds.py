@@ -42,6 +42,7 @@ class Hold:
     def __init__(self, grant: Grant, owner: object, job: object) -> None:
         self.grant, self.owner = grant, weakref.ref(owner)
         self._job = job
+        self._releasing_job: object = None
         self.is_anonymous = isinstance(owner, Nobody)
         self.is_open = True
         self.is_in_block = False
@@ -57,12 +58,18 @@ class Hold:
         """Is false if a pool has given the owner's thread to another job since the acquire."""
         return self._job is None or current_job() in (None, self._job)
 
+    def replaces(self, released: Hold) -> bool:
+        """Tells whether the job that released the other hold has acquired this one."""
+        return self._job == released._releasing_job
+
     def claim(self) -> bool:
         """Returns True to the one caller that may give the grant back."""
         try:
-            return self._unclaimed.pop()
+            self._unclaimed.pop()
         except IndexError:
             return False
+        self._releasing_job = current_job()
+        return True
 
     def close(self, leaves_work: bool) -> None:
         """`leaves_work`: work that began under this hold may go on."""
