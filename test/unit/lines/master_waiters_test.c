@@ -68,10 +68,18 @@ static void only_recipes_have_lines(void **state)
 	pass_ms(w, 0);
 	assert_int_equal(waiter->error, ERROR_NOT_FOUND);
 	assert_int_equal(join_with(w, r)->error, ERROR_NOT_FOUND);
-	waiter = join(w, QUEUE);
+}
+
+static void a_queue_stays_while_workers_wait(void **state)
+{
+	struct world *w = *state;
+	struct request r = {.kind = MESSAGE_DELETE, .session = session_of(w, ADMINISTRATOR)};
+
+	(void)join(w, QUEUE);
 	remove_node(w, QUEUE "/batch-00000000000000000001");
-	remove_node(w, QUEUE);
-	assert_int_equal(waiter->error, ERROR_NOT_FOUND);
+	r.handle = open_as(w, ADMINISTRATOR, r.session, QUEUE, 1, HANDLE_WRITE, WIRE_CREATE_NEVER)
+			   ->open.handle;
+	assert_int_equal(ask(w, ADMINISTRATOR, &r)->error, ERROR_LOCK_HELD);
 }
 
 static void rights_are_checked_before_and_after_the_wait(void **state)
@@ -127,6 +135,7 @@ int main(void)
 		LINES_TEST(waiters_that_are_gone_get_no_offer),
 		LINES_TEST(the_end_of_a_mastership_refuses_the_waiters),
 		LINES_TEST(only_recipes_have_lines),
+		LINES_TEST(a_queue_stays_while_workers_wait),
 		LINES_TEST(rights_are_checked_before_and_after_the_wait),
 		LINES_TEST(contenders_lists_the_first_waiters),
 	};
