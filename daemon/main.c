@@ -25,6 +25,8 @@ static const char usage_text[] =
 	"                                            create a new cell from a backup\n"
 	"       chubbyd import-zookeeper HOST:PORT,...\n"
 	"                                            copy ZooKeeper data into a cell\n"
+	"       chubbyd export-zookeeper HOST:PORT,... DIR\n"
+	"                                            write znodes as a ZooKeeper snapshot\n"
 	"       chubbyd version [--verbose]\n"
 	"\n"
 	"See `chubbyd COMMAND --help` or chubbyd(8) for details.\n";
@@ -45,6 +47,8 @@ int main(int argc, char **argv)
 		return command_verify(argc - 1, argv + 1);
 	if (strcmp(command, "restore") == 0)
 		return command_restore(argc - 1, argv + 1);
+	if (strcmp(command, "export-zookeeper") == 0)
+		return command_export_zookeeper(argc - 1, argv + 1);
 	if (strcmp(command, "import-zookeeper") == 0)
 		return command_import_zookeeper(argc - 1, argv + 1);
 	if (strcmp(command, "join") == 0)

@@ -14,6 +14,7 @@ subdir('zookeeper/sasl')
 subdir('zookeeper/protocol')
 subdir('gateway')
 subdir('zookeeper/import')
+subdir('zookeeper/export')
 
 # A library of its own, so that a test can judge clocks that this host does not have.
 clock_watch = static_library('clock_watch', files('replica/common/clock_watch.c', 'config/config.c',
@@ -67,6 +68,7 @@ chubbyd_exe = executable('chubbyd',
   link_with: commit_lib,
   dependencies: [audit_dep, blank_dep, board_dep, clock_watch_dep, half_closed_dep, import_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
                  threads_dep, cell_link_dep, zookeeper_dep, chubby_admin_dep, pki_dep, memory_limit_dep,
-                 http_parse_dep],
+                 export_dep, http_parse_dep],
   install: true, install_rpath: ':'.join(grpc_dirs))
-install_man('chubbyd.8', 'chubbyd-gateway.8', 'chubbyd-import-zookeeper.8')
+install_man('chubbyd.8', 'chubbyd-gateway.8', 'chubbyd-import-zookeeper.8',
+            'chubbyd-export-zookeeper.8')

@@ -16,6 +16,7 @@ int command_dev(int argc, char **argv);
 int command_restore(int argc, char **argv);
 int command_verify(int argc, char **argv);
 int command_version(int argc, char **argv);
+int command_export_zookeeper(int argc, char **argv);
 int command_import_zookeeper(int argc, char **argv);
 
 #define INIT_EVEN_TEXT                                                                             \

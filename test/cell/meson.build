@@ -318,6 +318,7 @@ cell_tests += [
 cell_tests += [
   ['zookeeper-curator', 'builds nightly', 1200, '', 'curator'],
   ['zookeeper-faults',  'cell',   1200, '', 'faults'],
+  ['zookeeper-export',  'nightly', 600, '', 'export'],
   ['zookeeper-import',  'nightly', 900, '', 'import'],
   ['zookeeper-patroni', 'nightly', 900, '', 'patroni'],
   ['basic-gateway',    'basic',   120, '', 'gateway sessions_move'],

@@ -157,6 +157,7 @@ void import_run(const struct import_settings *s, struct import_result *ret_resul
 	}
 	i.source.goes_on = goes_on;
 	i.source.context = &i;
+	i.progress.program = IMPORT_PROGRAM;
 	i.progress.is_quiet = s->is_quiet;
 	i.target.channel = channel_new(link, s->source.timeout_ns);
 	i.target.progress = &i.progress;

@@ -13,7 +13,7 @@ void progress_phase(struct progress *p, const char *phase)
 	p->phase = phase;
 	p->shown_ns = clock_now_ns();
 	if (!p->is_quiet)
-		complain(IMPORT_PROGRAM, "%s", phase);
+		complain(p->program, "%s", phase);
 }
 
 void progress_count(struct progress *p, size_t done, size_t total)
@@ -22,9 +22,9 @@ void progress_count(struct progress *p, size_t done, size_t total)
 		return;
 	p->shown_ns = clock_now_ns();
 	if (total > 0)
-		complain(IMPORT_PROGRAM, "%s: %zu of %zu nodes", p->phase, done, total);
+		complain(p->program, "%s: %zu of %zu nodes", p->phase, done, total);
 	else
-		complain(IMPORT_PROGRAM, "%s: %zu nodes", p->phase, done);
+		complain(p->program, "%s: %zu nodes", p->phase, done);
 }
 
 static void note(int number)

@@ -1,4 +1,4 @@
-/* Shows the progress of an import, and takes the signals that stop it. */
+/* Shows the progress of an import or export, and takes the signals that stop it. */
 #ifndef CHUBBY_IMPORT_PROGRESS_H
 #define CHUBBY_IMPORT_PROGRESS_H
 
@@ -9,6 +9,7 @@
 #define IMPORT_PROGRAM "chubbyd import-zookeeper"
 
 struct progress {
+	const char *program; /* borrowed; it begins each line */
 	bool is_quiet;
 	const char *phase;
 	int64_t shown_ns;

@@ -8,9 +8,7 @@
 #include "base/units.h"
 #include "zookeeper/import/import.h"
 #include "zookeeper/import/progress.h"
-
-#define SHOWN_PATH_MAX_BYTES 2048
-#define JSON_MAX_BYTES ((size_t)16 << 20) /* is more than the refusals that are kept can need */
+#include "zookeeper/import/tree_report.h"
 
 static const char *const outcome_names[] = {
 	[IMPORT_DONE] = "imported",           [IMPORT_FITS] = "fits",
@@ -20,34 +18,10 @@ static const char *const outcome_names[] = {
 	[IMPORT_INTERRUPTED] = "interrupted", [IMPORT_FAILED] = "failed",
 };
 
-static struct bytes shown(struct bytes path)
-{
-	path.size = path.size < SHOWN_PATH_MAX_BYTES ? path.size : SHOWN_PATH_MAX_BYTES;
-	return path;
-}
-
-static void complain_of_tree(const struct tree *t)
-{
-	const struct tree_figures *f = tree_figures(t);
-	size_t count;
-	const struct tree_refusal *r = tree_refusals(t, &count);
-
-	for (size_t i = 0; i < count; i++)
-		complain(IMPORT_PROGRAM, "%.*s: %s", (int)shown(r[i].path).size,
-			 (const char *)r[i].path.data, r[i].message);
-	if (f->refused > count)
-		complain(IMPORT_PROGRAM, "and %zu more nodes", f->refused - count);
-	if (f->ephemerals > 0)
-		complain(IMPORT_PROGRAM,
-			 "%zu ephemeral %s left out: clients of the source still run, or their "
-			 "sessions have not expired yet",
-			 f->ephemerals, f->ephemerals == 1 ? "node is" : "nodes are");
-}
-
 static void complain_of(const struct import_settings *s, const struct import_result *r)
 {
 	if (r->tree != NULL)
-		complain_of_tree(r->tree);
+		tree_complain(r->tree, IMPORT_PROGRAM);
 	if (r->outcome == IMPORT_FITS && tree_figures(r->tree)->large_path.size > 0)
 		complain(IMPORT_PROGRAM,
 			 "long paths, large nodes or large directories in this source need data "
@@ -81,39 +55,19 @@ static void show(const struct import_settings *s, const struct import_result *r)
 	       f->nodes == 1 ? "node" : "nodes", size, s->root, f->zxid);
 }
 
-static bool json_tree(struct buffer *b, const struct tree *t)
-{
-	const struct tree_figures *f = tree_figures(t);
-	size_t count;
-	const struct tree_refusal *r = tree_refusals(t, &count);
-	bool ok = json_add(b,
-			   ", \"nodes\": %zu, \"contents_bytes\": %" PRIu64
-			   ", \"ephemeral_nodes\": %zu, \"zxid\": %" PRIu64
-			   ", \"refused_nodes\": %zu, \"refusals\": [",
-			   f->nodes, f->contents_bytes, f->ephemerals, f->zxid, f->refused);
-
-	for (size_t i = 0; i < count; i++)
-		ok = ok && json_add(b, "%s{\"path\": ", i > 0 ? ", " : "") &&
-		     json_text(b, shown(r[i].path)) &&
-		     json_add(b, ", \"reason\": \"%s\", \"message\": ",
-			      tree_reason_name(r[i].reason)) &&
-		     json_text(b, bytes_of_text(r[i].message)) && json_add(b, "}");
-	return ok && json_add(b, "]");
-}
-
 static void show_json(const struct import_settings *s, const struct import_result *r)
 {
 	struct buffer b;
 	bool ok;
 
-	buffer_init(&b, JSON_MAX_BYTES);
+	buffer_init(&b, TREE_JSON_MAX_BYTES);
 	ok = json_add(&b, "{\"outcome\": \"%s\", \"root\": ", outcome_names[r->outcome]) &&
 	     json_text(&b, bytes_of_text(s->root)) &&
 	     json_add(&b, ", \"remains\": %s", r->has_remains ? "true" : "false");
 	if (r->trouble != NULL)
 		ok = ok && json_add(&b, ", \"message\": ") &&
 		     json_text(&b, bytes_of_text(r->trouble));
-	ok = ok && (r->tree == NULL || json_tree(&b, r->tree)) && json_add(&b, "}\n");
+	ok = ok && (r->tree == NULL || tree_json(r->tree, &b)) && json_add(&b, "}\n");
 	CHECK(ok);
 	fwrite(b.data, 1, b.size, stdout);
 	buffer_release(&b);

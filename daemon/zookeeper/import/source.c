@@ -47,7 +47,7 @@ static const char *subtree_parse(struct source *s, const char *path)
 		return "the last server may be followed by a znode path, such as /app";
 	if (strncmp(path, TREE_SYSTEM_PATH, system_size) == 0 &&
 	    (path[system_size] == '\0' || path[system_size] == '/'))
-		return "ZooKeeper's own nodes in " TREE_SYSTEM_PATH " cannot be imported";
+		return "ZooKeeper's own nodes in " TREE_SYSTEM_PATH " cannot be copied";
 	return NULL;
 }
 

@@ -17,7 +17,7 @@
 #define REQUEST_BYTES 17 /* without its path */
 #define ACL_ENTRY_LEAST_BYTES 12
 #define SHOWN_MAX_BYTES 200
-#define CANNOT_READ "the import may not read it; give a reader's --digest-file or --sasl-file"
+#define CANNOT_READ "reading it is not permitted; give a reader's --digest-file or --sasl-file"
 
 struct step {
 	struct tree_node *node;
@@ -296,7 +296,7 @@ static bool is_unchanged(struct tree *t, struct tree_node *n, const struct znode
 	else if (v->counters.children_made != n->counters.children_made)
 		how = "got a child";
 	if (how != NULL)
-		refuse(t, n, TREE_CHANGED, "it %s during the import", how);
+		refuse(t, n, TREE_CHANGED, "it %s during the copy", how);
 	return how == NULL;
 }
 
@@ -342,6 +342,7 @@ static void node_lasts(struct tree *t, struct tree_node *n, const struct znode_v
 
 	n->created_zxid = v->instance;
 	n->modified_zxid = v->contents_generation;
+	n->children_zxid = v->children_generation;
 	n->counters = v->counters;
 	n->order = parent != NULL && parent->order > v->instance ? parent->order : v->instance;
 	GROW(t->nodes, t->figures.nodes, t->node_capacity);
@@ -450,7 +451,7 @@ static void take_error(struct tree *t, struct step s, int32_t error)
 	if (error == ZK_NO_NODE && is_first && s.node->parent != NULL)
 		node_skip(t, s.node); /* The parent's counter shows if the node comes back. */
 	else if (error == ZK_NO_NODE)
-		refuse(t, s.node, TREE_CHANGED, "it was deleted during the import");
+		refuse(t, s.node, TREE_CHANGED, "it was deleted during the copy");
 	else if (error == ZK_NO_AUTH && s.opcode == ZK_GET_ACL)
 		step_add(t, s.node, ZK_EXISTS, 0); /* The node may be ephemeral. */
 	else if (error == ZK_NO_AUTH)

@@ -21,11 +21,11 @@ struct tree_node {
 	struct bytes path, contents, rights;
 	bool is_null;
 	struct znode_counters counters;
+	uint64_t created_zxid, modified_zxid, children_zxid;
 
 	/* The rest is for tree.c. */
 	bool is_refused;
 	struct tree_node *parent;
-	uint64_t created_zxid, modified_zxid;
 	uint64_t order;       /* `created_zxid`, but at least the order of its parent */
 	size_t listing_bytes; /* the names of its lasting children, as a Look counts them */
 };

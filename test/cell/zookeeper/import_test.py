@@ -7,8 +7,6 @@ import re
 import signal
 import socket
 import struct
-import subprocess
-import sys
 
 from lib import cases
 from lib.cases import case
@@ -375,31 +373,6 @@ def wrong_calls(w):
     assert "--zookeeper-root" in w.run(1, "failed", at)["message"] and not w.names()
     w.root += "/missing/root"
     w.run(2, "failed", at)
-
-
-@case
-def way_back(w):
-    """the program of docs/migrating.md copies contents and ACLs into an empty ZooKeeper, where a
-    queue goes on"""
-    with open(f"{TOP}/docs/migrating.md", encoding="utf-8") as f:
-        program, = [b for b in re.findall(r"(?ms)^```python\n(.*?)^```", f.read()) if "kazoo" in b]
-    w.anew("/a", "/a/b")
-    w.run(0, "imported", w.source.address)
-    with w.gateway() as g, client(g.address) as copy:
-        copy.create("/later", None, READ_ACL_UNSAFE)
-        copy.create("/later/child", b"new")
-        copy.set("/", b"of the root")
-        jobs = [copy.create("/queue/job-", sequence=True, makepath=True) for _ in range(4)]
-        copy.delete(jobs[0])
-        copy.delete(jobs[1])
-        expected = nodes_of(copy)
-        copy.create("/a/member", ephemeral=True)
-        w.anew()
-        subprocess.run([sys.executable, "-c", program, g.address, w.source.address], check=True,
-                       timeout=PATIENCE_S)
-    back = nodes_of(w.zk)
-    assert {p: n[::2] for p, n in back.items()} == {p: n[::2] for p, n in expected.items()}
-    assert w.zk.create("/queue/job-", sequence=True) > jobs[-1]
 
 
 @case
