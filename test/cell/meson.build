@@ -335,6 +335,7 @@ cell_tests += [
   ['gateway_operation', 'cell',   180, ''],
   ['gateway_tls',      'cell',    180, ''],
   ['gateway_tls-long', 'nightly', 180, '', 'gateway_tls slow_handshake'],
+  ['zookeeper-full-root', 'cell',  180, '', 'full_root'],
   ['zookeeper-locks',   'cell',    180, '', 'locks'],
   ['zookeeper-neighbours', 'cell', 900, '', 'neighbours'],
   ['zookeeper-neighbours-long', 'nightly', 900, '', 'neighbours slow_link'],

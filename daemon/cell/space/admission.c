@@ -18,7 +18,7 @@ enum tier {
 	TIER_CROWDED_NAME = 6,   /* as NEW_NAME, in a crowded directory */
 	TIER_CROWDED_HOLDER = 8, /* as HOLDER, in a crowded directory */
 	TIER_LEAKED_SESSION = 8, /* a session of a process that has many */
-	TIER_WORKER = 9,         /* the records of a queue's attempts; the share of a hoarder */
+	TIER_WORKER = 9,         /* a queue's attempt records; containers; the share of a hoarder */
 	TIER_NEW_NAME = 10,      /* an empty persistent node, such as a new lock */
 	TIER_HOLDER = 11,        /* a small persistent write by a session that has a lock */
 	TIER_ACCESS = 12,        /* an ACL, by which an administrator stops the writer */
@@ -96,11 +96,21 @@ static bool has_lock(const struct session_entry *s)
 	       (s->session.lock_count > 0 || (s->session.guest != NULL && s->keeper_count > 0));
 }
 
+static bool creates_empty_container(const struct entry *e)
+{
+	const struct znode_op *op = e->kind == ENTRY_CHANGE && e->change.count == 1 ? e->change.ops
+										    : NULL;
+
+	return op != NULL && op->kind == ZNODE_CREATE && op->container && !op->numbered &&
+	       op->contents.size == 0;
+}
+
 void space_record(struct cell *c, const struct entry *e)
 {
 	struct demand *d = &c->space->demand;
 
 	d->is_recorded = true;
+	d->is_container = c->meta.format >= CELL_FORMAT_CONTAINERS && creates_empty_container(e);
 	d->had_lock = has_lock(session_find(c, e->session));
 	d->session_bytes = space_of_sessions(c);
 }
@@ -144,8 +154,8 @@ static enum tier claim_tier_of(const struct demand *d)
 	return d->has_crowded_parent ? TIER_CROWDED_NAME : TIER_NEW_NAME;
 }
 
-static enum tier tier_of(const struct demand *d, const struct entry *e,
-			 const struct session_entry *s)
+static enum tier usual_tier_of(const struct demand *d, const struct entry *e,
+			       const struct session_entry *s)
 {
 	const bool is_small = d->largest_contents_bytes <= SMALL_CONTENTS_BYTES;
 
@@ -170,6 +180,16 @@ static enum tier tier_of(const struct demand *d, const struct entry *e,
 	if (d->has_persistent_contents)
 		return TIER_NONE;
 	return d->has_crowded_parent ? TIER_CROWDED_NAME : TIER_NEW_NAME;
+}
+
+/* Curator keeps a lock in a container, which the master deletes whenever it is idle. The session
+ * that creates it again regains no allowance by that deletion, so it must not need any. */
+static enum tier tier_of(const struct demand *d, const struct entry *e,
+			 const struct session_entry *s)
+{
+	const enum tier tier = usual_tier_of(d, e, s);
+
+	return d->is_container && tier < TIER_WORKER ? TIER_WORKER : tier;
 }
 
 static bool is_within(const struct cell_space *space, uint64_t usage_bytes, enum tier tier)
@@ -253,6 +273,9 @@ static uint64_t margin_steps(const struct cell *c, const struct entry *e,
 	const struct session_entry *s = session_find(c, e->session);
 	const enum tier tier = tier_of(d, e, s);
 
+	/* The third step remains for the ephemeral nodes inside the containers. */
+	if (d->is_container)
+		return 2;
 	if (tier == TIER_NONE || (tier < TIER_ACCESS && !is_of_holder(d, s)))
 		return 0;
 	if (tier == TIER_ACCESS || d->queue_part == QUEUE_SHARED || d->queue_part == QUEUE_CLAIM)
@@ -363,11 +386,12 @@ void space_entry_begin(struct cell *c, const struct entry *e)
 /* A session regains its allowance by deleting, or when it finds room within the limits again. */
 static void allowance_update(struct cell *c, struct session_entry *s, int64_t growth_bytes)
 {
+	const struct demand *d = &c->space->demand;
 	int64_t borrowed = s->session.borrowed_bytes + growth_bytes;
 
 	if (borrowed < 0 || (growth_bytes > 0 && !c->space->uses_reserve))
 		borrowed = 0;
-	else if (c->space->demand.queue_part != QUEUE_NONE && growth_bytes > 0)
+	else if ((d->queue_part != QUEUE_NONE || d->is_container) && growth_bytes > 0)
 		return;
 	if (borrowed == s->session.borrowed_bytes)
 		return;

@@ -31,6 +31,8 @@
  * accepts a large Change that deletes nodes. */
 #define STAGED_FREE_BYTES ((uint64_t)8 << 20)
 
+#define CELL_FORMAT_CONTAINERS 9 /* an empty container is admitted as part of a lock */
+
 RB_HEAD(subtree_tree, subtree);
 
 enum queue_part {
@@ -51,6 +53,7 @@ struct demand {
 	bool has_persistent_contents, has_crowded_parent, is_beyond_access_control;
 	/* True while a transaction runs. Its changes are added as they happen, and judged last. */
 	bool is_recorded;
+	bool is_container;         /* the transaction creates one empty container znode */
 	bool had_lock;             /* its session, before the transaction */
 	int64_t session_bytes;     /* of the cell, likewise */
 	uint32_t quota_count;      /* of space.affected */
