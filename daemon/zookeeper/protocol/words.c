@@ -234,6 +234,19 @@ static void dump_say(struct zk_writer *w, struct bytes names)
 	}
 }
 
+/* As in ZooKeeper, each server names only its own connections. */
+static void addresses_say(struct zk_writer *w, const struct zookeeper *z)
+{
+	say(w, "Connections dump:\n");
+	for (struct zk_link *l = z->lists[ZK_ALL]; l != NULL; l = l->next) {
+		const struct zookeeper_client *c = l->client;
+
+		if (c->guest.guest != 0 && c->end == ZOOKEEPER_END_NONE)
+			say(w, "\tip: /%s:%u sessionId: 0x%" PRIx64 "\n", c->address, c->port,
+			    c->guest.guest);
+	}
+}
+
 void zk_dump_run(struct zookeeper *z)
 {
 	if (z->lists[ZK_DUMPING] == NULL || z->is_dumping || z->state != ZOOKEEPER_SERVING)
@@ -260,12 +273,14 @@ void zk_dump_answered(struct zookeeper *z, const struct reply *r)
 		return;
 	zk_list_remove(c, ZK_DUMPING);
 	w = (struct zk_writer){&c->out, false};
-	if (r->error != ERROR_OK || r->znodes.count != 1)
+	if (r->error != ERROR_OK || r->znodes.count != 1) {
 		say(&w, NOT_SERVING);
-	else if (z->ensemble.root_nodes == 0)
+	} else if (z->ensemble.root_nodes == 0) {
 		say(&w, "dump is not executed because the master of the cell is too old.\n");
-	else
+	} else {
 		dump_say(&w, r->znodes.nodes[0].names);
+		addresses_say(&w, z);
+	}
 	zk_client_end(c, ZOOKEEPER_END_CLOSED, BYTES_NONE);
 }
 

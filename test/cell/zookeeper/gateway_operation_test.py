@@ -52,14 +52,17 @@ def words(c):
         client.get("/mine", watch=True)
         assert "not in the whitelist" in zk.word(g.address, "mntr")
         assert zk.word(g.address, "wchs") == "1 connections watching 1 paths\nTotal watches:1\n"
-        session, = re.findall(r"sid=(\w+),to=40000", zk.word(g.address, "cons"))
-        assert zk.word(g.address, "dump").endswith(f"Ephemerals (1):\n{session}:\n\t/mine\n")
+        (address, session), = re.findall(r" (/[\d.:]+)\[.*sid=(\w+),to=40000",
+                                         zk.word(g.address, "cons"))
+        connections = f"Connections dump:\n\tip: {address} sessionId: {session}\n"
+        assert zk.word(g.address, "dump").endswith(
+            f"Ephemerals (1):\n{session}:\n\t/mine\n{connections}")
         for i in range(34):
             client.create(f"/{i:08000}", flags=zk.EPHEMERAL)
         with zk.dial(g.address) as s:
             s.sendall(b"dump\n")
             s.shutdown(socket.SHUT_WR)
-            assert zk.rest_of(s).endswith(b"031\n\t(truncated)\n")
+            assert zk.rest_of(s).endswith(b"031\n\t(truncated)\n" + connections.encode())
         client.close()
     with gateway(c, "words", "--four-letter-words=kill", started=False) as g:
         assert "some of ruok" in g.refusal()
