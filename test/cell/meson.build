@@ -319,6 +319,7 @@ cell_tests += [
   ['zookeeper-curator', 'builds nightly', 1200, '', 'curator'],
   ['zookeeper-faults',  'cell',   1200, '', 'faults'],
   ['zookeeper-export',  'nightly', 600, '', 'export'],
+  ['zookeeper-herd',    'cell',    180, '', 'herd'],
   ['zookeeper-import',  'nightly', 900, '', 'import'],
   ['zookeeper-patroni', 'nightly', 900, '', 'patroni'],
   ['basic-gateway',    'basic',   120, '', 'gateway sessions_move'],

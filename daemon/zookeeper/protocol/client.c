@@ -1,4 +1,4 @@
-/* A client's connection: the frames that come, the bytes that go, its memory, and its end. */
+/* A client's connection: the frames that come, the bytes that go, and its end. */
 #include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <string.h>
@@ -8,8 +8,6 @@
 #define WAITING_MAX_BYTES ((size_t)4 << 20)
 /* A larger buffer is freed when it is empty, since most clients are idle. */
 #define KEPT_BYTES 2048
-/* A client that has read none of its pending output for this long is stalled. */
-#define STALLED_NS NS_PER_S
 
 /* ---- lists ---------------------------------------------------------------------------------- */
 
@@ -156,52 +154,6 @@ uint64_t zookeeper_client_guest(const struct zookeeper_client *c)
 const char *zookeeper_client_why(const struct zookeeper_client *c)
 {
 	return c->why;
-}
-
-/* ---- memory --------------------------------------------------------------------------------- */
-
-void zk_client_count(struct zookeeper_client *c)
-{
-	size_t bytes = c->in.capacity + c->out.capacity + c->request_bytes + c->watch_bytes;
-
-	if (c->reader != NULL)
-		bytes += c->reader->held.capacity;
-	/* The host is about to free a client that has ended. */
-	if (c->end != ZOOKEEPER_END_NONE)
-		bytes = 0;
-	c->z->figures->buffered_bytes += (uint64_t)bytes - c->counted_bytes;
-	c->counted_bytes = bytes;
-}
-
-/* Output that waits for a renewal (G8) is not the fault of the client. */
-static bool is_stalled(const struct zookeeper_client *c)
-{
-	return c->counted_bytes > 0 && c->out.size > 0 && c->waits_ns == TIME_NEVER &&
-	       c->z->now_ns - c->moved_ns >= STALLED_NS;
-}
-
-/* Stalled clients go first, so that many small ones cannot displace a healthy large one. */
-static bool is_evicted_before(const struct zookeeper_client *a, const struct zookeeper_client *b)
-{
-	return is_stalled(a) != is_stalled(b) ? is_stalled(a) : a->counted_bytes > b->counted_bytes;
-}
-
-void zk_clients_fit(struct zookeeper *z)
-{
-	while (z->figures->buffered_bytes > z->config.buffered_max_bytes) {
-		struct zookeeper_client *victim = zk_list_first(z, ZK_ALL);
-		const char *why;
-
-		for (struct zk_link *l = z->lists[ZK_ALL]; l != NULL; l = l->next) {
-			if (is_evicted_before(l->client, victim))
-				victim = l->client;
-		}
-		CHECK(victim != NULL && victim->counted_bytes > 0);
-		why = is_stalled(victim)
-			      ? "the gateway's memory for clients is full, and it does not read"
-			      : "the gateway's memory for clients is full, and it has most";
-		zk_client_end(victim, ZOOKEEPER_END_UNREAD, bytes_of_text(why));
-	}
 }
 
 /* ---- input ---------------------------------------------------------------------------------- */

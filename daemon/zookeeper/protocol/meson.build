@@ -6,7 +6,7 @@ zookeeper_lib = static_library('zookeeper',
     'large_writes.c',
     'writes.c', 'zookeeper.c', 'presence.c'),
   files('turns.c', 'flow/lane.c'),
-  files('limits.c', 'login.c', 'private_root.c'),
+  files('limits.c', 'login.c', 'memory.c', 'private_root.c'),
   files('snapshots.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: wire_dep)
 zookeeper_dep = declare_dependency(link_with: zookeeper_lib, include_directories: [lib_inc, daemon_inc],

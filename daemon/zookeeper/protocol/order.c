@@ -416,6 +416,7 @@ static void call_share(struct zookeeper *z, struct zk_request *first)
 		left_bytes -= first->room_bytes;
 		q->call = first->call;
 		q->room_bytes = first->room_bytes;
+		zk_memory_reserve(z, q);
 		q->shortfalls = first->shortfalls;
 		q->sharer = first->sharer;
 		first->sharer = q;

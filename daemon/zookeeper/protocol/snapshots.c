@@ -201,7 +201,7 @@ void zk_snapshots_run(struct zookeeper *z)
 	for (int i = 0; i < WIRE_SNAPSHOTS_MAX; i++) {
 		struct zk_snapshot *s = &all->slots[i];
 
-		if (s->id == 0 && all->waiting != NULL)
+		if (s->id == 0 && all->waiting != NULL && zk_memory_admits_read(z))
 			snapshot_begin(all, s);
 		if (s->id != 0 && !s->is_asking)
 			step_send(z, s);

@@ -94,6 +94,7 @@ void zk_turn_answered(struct zookeeper *z, struct zk_request *q, const struct re
 		if (q->client != NULL)
 			reply_note(q->client, q, moved_bytes);
 	}
+	zk_memory_unreserve(z, q);
 	q->shortfalls += r->error == ERROR_TOO_LARGE;
 	if (q->charge.lane != NULL)
 		zk_lane_end(&q->charge, moved_bytes, z->now_ns);
@@ -196,7 +197,7 @@ struct zookeeper_client *zk_turn_first(struct zookeeper *z)
 						     ? zk_list_first(z, ZK_IN_LINE)
 						     : zk_lane_first(&turns->lanes[turns->next]);
 
-		if (c != NULL)
+		if (c != NULL && (turns->next != ZK_LANE_READS || zk_memory_admits_read(z)))
 			return c;
 	}
 	return NULL;
@@ -210,6 +211,8 @@ void zk_turn_take(struct zookeeper_client *c, struct zk_request *q)
 	turn_pass(&c->z->turns);
 	if (is_in_lane)
 		q->charge = zk_lane_begin(&c->turn.place, c->z->now_ns);
+	if (is_in_lane && q->way == ZK_LOOK)
+		zk_memory_reserve(c->z, q);
 }
 
 void zk_turns_release(struct zk_turns *turns)

@@ -160,6 +160,7 @@ int64_t zookeeper_next_tick(const struct zookeeper *z)
 	int64_t at_ns = time_earlier(timers_next(&z->timers), zk_renewal_next_tick(z));
 
 	at_ns = time_earlier(at_ns, zk_batch_next_tick(z));
+	at_ns = time_earlier(at_ns, zk_memory_next_tick(z));
 	at_ns = time_earlier(at_ns, zk_presence_next_tick(&z->presence));
 	if (z->lists[ZK_AWAKE] != NULL || z->has_new_orphans)
 		return z->now_ns;

@@ -45,6 +45,8 @@
  *   G12 a change waits for those of other clients only while many write, and for at most 5 ms
  *   G13 an address begins only a limited number of sessions. Each counts until it is closed, or
  *       until a lease after the end of its first connection
+ *   G14 a large read waits while unsent answers fill most of the memory for clients. Meanwhile a
+ *       client that reads nothing for 5 s is disconnected
  */
 #ifndef CHUBBY_ZOOKEEPER_H
 #define CHUBBY_ZOOKEEPER_H

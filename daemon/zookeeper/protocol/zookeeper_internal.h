@@ -4,7 +4,8 @@
  *   zookeeper.c  the loop over the session core's actions and over what is due
  *   root.c       opens the root, follows its feed, and says whether clients are served
  *   private_root.c   keeps other principals of the cell out of the root
- *   client.c     a connection: frames in, bytes out, its memory and its end
+ *   client.c     a connection: frames in, bytes out, and its end
+ *   memory.c     delays large reads, or disconnects clients, when their memory is scarce (G14)
  *   renewals.c   the guests' leases (G1, G2, G8)
  *   presence.c   closes connections whose visit is over, or cannot begin (G3)
  *   order.c      when a request begins, and what becomes of its answer (G4, G10, G11)
@@ -119,6 +120,7 @@ struct zk_request {
 	struct buffer paths;
 
 	struct zk_lane_charge charge;
+	size_t reserved_bytes;     /* for its answer, in memory.c */
 	uint32_t shortfalls;       /* how often the answer did not fit into its room */
 	struct zk_request *sharer; /* the next request that gets the answer to the same call */
 
@@ -177,6 +179,7 @@ struct zookeeper_client {
 	uint64_t told_event;       /* number of the last event that it got */
 	uint64_t frames_received, frames_sent;
 	size_t counted_bytes; /* its share of the figure `buffered_bytes` */
+	size_t output_bytes;  /* the part of that which it frees by reading */
 };
 
 struct zk_root {
@@ -233,6 +236,12 @@ struct zk_presence {
 	bool is_partitioned;
 };
 
+struct zk_memory {
+	size_t output_bytes, reserved_bytes; /* the sums of all clients and requests */
+	bool delays_reads;                   /* the last run left large reads waiting for memory */
+	int64_t sweep_ns; /* the earliest time of the next search for clients that do not read */
+};
+
 struct zookeeper {
 	struct zookeeper_config config;
 	struct zookeeper_figures *figures;
@@ -258,6 +267,7 @@ struct zookeeper {
 	uint32_t call_count; /* of clients */
 	size_t room_bytes;
 	struct zk_turns turns;
+	struct zk_memory memory;
 	struct zk_request *orphans; /* owned: calls of clients that are gone */
 	bool has_new_orphans;
 	struct buffer rights; /* of the ACL that is being read */
@@ -306,9 +316,6 @@ void zk_client_end(struct zookeeper_client *c, enum zookeeper_end end, struct by
 /* Whether so much is unsent that no further request of the client begins. */
 bool zk_client_is_behind(const struct zookeeper_client *c);
 void zk_client_due(struct zookeeper_client *c);
-/* Brings the client's share of the memory up to date. */
-void zk_client_count(struct zookeeper_client *c);
-void zk_clients_fit(struct zookeeper *z);
 
 /* A frame for a client. Between the two calls nothing else may be written to that client. */
 struct zk_frame {
@@ -321,6 +328,17 @@ struct zk_frame zk_answer_begin(struct zookeeper_client *c, const struct zk_requ
 /* Both return true, as a zk_finish does that is done. */
 bool zk_frame_end(struct zookeeper_client *c, struct zk_frame *f);
 bool zk_answer(struct zookeeper_client *c, const struct zk_request *q, enum zk_error error);
+
+/* ---- memory.c ---- */
+/* Brings the client's share of the memory up to date. */
+void zk_client_count(struct zookeeper_client *c);
+/* Reserves memory for the answer to a large read, from the start of its call to the end. */
+void zk_memory_reserve(struct zookeeper *z, struct zk_request *q);
+void zk_memory_unreserve(struct zookeeper *z, struct zk_request *q);
+/* Whether another large read may begin. */
+bool zk_memory_admits_read(const struct zookeeper *z);
+void zk_clients_fit(struct zookeeper *z);
+int64_t zk_memory_next_tick(const struct zookeeper *z);
 
 /* ---- order.c ---- */
 void zk_request_arrived(struct zookeeper_client *c, struct bytes frame);
