@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "admin/operator.h"
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -17,6 +18,7 @@
 
 struct cell_link {
 	char *cell, *command, *tls; /* owned; `tls` may be NULL */
+	char *master;               /* owned: the address of the latest stream, or NULL */
 	char host[256];
 	int64_t connect_ns;
 	struct route_refresh refresh;
@@ -202,6 +204,7 @@ void cell_link_free(struct cell_link *l)
 	free(l->cell);
 	free(l->command);
 	free(l->tls);
+	free(l->master);
 	free(l);
 }
 
@@ -217,6 +220,8 @@ void cell_link_carry_out(struct cell_link *l, const struct session_action *a)
 				    a->request.find_master.wait_ns + NS_PER_S));
 		break;
 	case SESSION_CONNECT:
+		free(l->master);
+		l->master = mem_strdup(session_server(l->session, a->server));
 		transport_connect(l->user, session_server(l->session, a->server), a->link);
 		break;
 	case SESSION_DISCONNECT:
@@ -229,6 +234,26 @@ void cell_link_carry_out(struct cell_link *l, const struct session_action *a)
 	default:
 		break;
 	}
+}
+
+enum error cell_link_ask(struct cell_link *l, const struct request *r, struct arena *arena,
+			 struct reply *ret_reply, char **ret_trouble)
+{
+	const char *tls = cell_route_tls(&l->refresh.route, l->tls);
+	struct chubby_operator *o;
+	struct chubby_error error;
+	enum error e;
+
+	CHECK(l->master != NULL);
+	chubby_use_tls(tls != NULL ? tls : "");
+	e = operator_open(l->master, l->cell, &o, &error);
+	if (e == ERROR_OK) {
+		e = operator_call(o, r, false, l->connect_ns, arena, ret_reply, &error);
+		operator_close(o);
+	}
+	if (e != ERROR_OK)
+		*ret_trouble = mem_strdup(error.message);
+	return e;
 }
 
 void cell_link_watch(struct cell_link *l, int fd)

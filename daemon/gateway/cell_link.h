@@ -52,6 +52,11 @@ struct session *cell_link_begin(struct cell_link *l, int64_t pause_ns);
  * one write, when cell_link_next() has nothing more to report. */
 void cell_link_carry_out(struct cell_link *l, const struct session_action *a);
 
+/* Makes an administrative call, which the session's stream does not carry, and waits for it. The
+ * session must have connected. The reply points into `arena`; the caller frees *ret_trouble. */
+MUST_USE enum error cell_link_ask(struct cell_link *l, const struct request *r, struct arena *arena,
+				  struct reply *ret_reply, char **ret_trouble);
+
 /* Makes cell_link_next() report when the descriptor can be read. There may be one. Closing it ends
  * the reports. */
 void cell_link_watch(struct cell_link *l, int fd);

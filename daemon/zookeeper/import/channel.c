@@ -19,7 +19,7 @@ struct channel {
 	int64_t timeout_ns;
 	uint64_t revision, opens, snapshots;
 	uint8_t handle[WIRE_HANDLE_MAX_BYTES];
-	size_t handle_size;
+	size_t handle_size, acl_bytes;
 
 	struct wire_guest guest; /* a visit of 0: the next change needs a new one */
 	uint64_t ordinal;
@@ -143,6 +143,7 @@ enum error channel_open(struct channel *c, const char *root, bool may_make)
 	/* The core says why it has found no master only when its own time is over. */
 	while (session_state(c->session) == SESSION_CONNECTING)
 		step(c, TIME_NEVER);
+	c->acl_bytes = 0;
 	r.open.path = bytes_of_text(root);
 	r.open.handle_number.n = ++c->opens;
 	r.open.read = r.open.write = true;
@@ -157,7 +158,14 @@ enum error channel_open(struct channel *c, const char *root, bool may_make)
 		return fail(c, ERROR_MALFORMED, mem_strdup("the cell has sent a wrong handle"));
 	c->handle_size = c->reply.open.handle.size;
 	memcpy(c->handle, c->reply.open.handle.data, c->handle_size);
+	for (size_t i = 0; i < 3; i++)
+		c->acl_bytes += c->reply.open.stat.acl[i].size;
 	return ERROR_OK;
+}
+
+size_t channel_acl_bytes(const struct channel *c)
+{
+	return c->acl_bytes;
 }
 
 uint64_t channel_revision(const struct channel *c)

@@ -22,6 +22,8 @@ const char *channel_trouble(const struct channel *c);
 /* Opens the root. NOT_FOUND: it is missing, and so is its directory if it may be made. WRONG_KIND:
  * it is a user's own node. */
 MUST_USE enum error channel_open(struct channel *c, const char *root, bool may_make);
+/* Returns the size of the ACL names of the open root, which its znodes inherit; otherwise 0. */
+size_t channel_acl_bytes(const struct channel *c);
 /* Returns a revision that the cell has reached, after any answer to channel_open(). */
 uint64_t channel_revision(const struct channel *c);
 /* Does what is due, for `wait_ns`. Call it often between other calls. */

@@ -22,8 +22,9 @@ static const char help_text[] =
 	"import back. With /PATH, only that subtree is copied, to the same path, and only its\n"
 	"clients must be stopped.\n"
 	"\n"
-	"  --zookeeper-root PATH  destination for ZooKeeper's / (default: /ls/local/zookeeper)\n" SOURCE_CREDENTIALS_HELP
-	"  --dry-run              check that the source can be imported, without writing\n"
+	"  --zookeeper-root PATH  destination for ZooKeeper's / (default: the root that the\n"
+	"                         gateways serve, or /ls/local/zookeeper)\n" SOURCE_CREDENTIALS_HELP
+	"  --dry-run              check that a running source fits, without writing\n"
 	"  --remove-remains       remove an unfinished import, then exit\n"
 	"  --timeout TIME         maximum wait for the source or the cell (default: 30s)\n"
 	"  --json                 print the result as JSON\n"
@@ -68,6 +69,7 @@ static char *option_take(struct arguments *a, int option, char **argv)
 	switch (option) {
 	case ROOT:
 		s->root = optarg;
+		s->has_default_root = false;
 		return NULL;
 	case SERVERS:
 		s->cell.servers = optarg;
@@ -88,11 +90,11 @@ static char *arguments_check(struct arguments *a, int count, char **words)
 {
 	struct import_settings *s = &a->settings;
 	const char *trouble;
-	struct bytes cell;
+	struct bytes cell, inner;
 
-	if (path_parse(bytes_of_text(s->root), &cell, &s->inner_root, &trouble) != ERROR_OK)
+	if (path_parse(bytes_of_text(s->root), &cell, &inner, &trouble) != ERROR_OK)
 		return mem_format("--zookeeper-root %s: %s", s->root, trouble);
-	if (s->inner_root.size == 1)
+	if (inner.size == 1)
 		return mem_strdup("--zookeeper-root is a path below the cell's root");
 	if (s->only_removes)
 		return count == 0 && !s->is_dry_run
@@ -114,9 +116,12 @@ static int run(struct arguments *a)
 	a->settings.cell.command = IMPORT_PROGRAM;
 	a->settings.cell.connect_ns = a->settings.source.timeout_ns;
 	import_run(&a->settings, &result);
-	code = import_report(&a->settings, &result, a->json);
+	code = import_report(&result, a->json);
 	tree_free(result.tree);
 	free(result.trouble);
+	free(result.root);
+	free(result.root_note);
+	free(result.room_note);
 	free(result.undo_trouble);
 	/* A shell stops its script only if the signal has ended the command. */
 	if (result.outcome == IMPORT_INTERRUPTED && progress_signal() != 0)
@@ -131,6 +136,7 @@ int command_import_zookeeper(int argc, char **argv)
 	char *trouble = NULL;
 
 	a->settings.root = "/ls/local/zookeeper";
+	a->settings.has_default_root = true;
 	source_options_init(&a->from);
 	opterr = 0;
 	while (trouble == NULL && (option = getopt_long(argc, argv, "h", options, NULL)) != -1)

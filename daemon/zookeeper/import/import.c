@@ -6,6 +6,7 @@
 #include "zookeeper/import/target.h"
 
 struct import {
+	struct cell_link *link;
 	struct source source;
 	struct progress progress;
 	struct target target;
@@ -117,24 +118,90 @@ static void undo(struct import *i)
 	}
 }
 
+static enum error root_inspect(struct import *i, const char *root)
+{
+	free(i->result->root);
+	i->target.root = i->result->root = mem_strdup(root);
+	i->target.is_open = i->target.has_remains = false;
+	return target_inspect(&i->target);
+}
+
+/* Inspects the default root. If the gateways use a single other root that can take the import, that
+ * one replaces it. */
+static enum error root_choose(struct import *i, const struct import_settings *s)
+{
+	enum error e = root_inspect(i, s->root);
+	const bool exists = i->target.is_open;
+	struct served_roots served;
+	char *trouble;
+
+	if (!s->has_default_root || i->target.has_remains ||
+	    (e != ERROR_OK && e != ERROR_NOT_EMPTY && e != ERROR_PERMISSION_DENIED))
+		return e;
+	if (served_roots_find(i->link, s->root, &served, &trouble) != ERROR_OK) {
+		i->result->root_note = mem_format("cannot check that the gateways serve %s: %s",
+						  s->root, trouble);
+		free(trouble);
+		return e;
+	}
+	if (served.count == 0 || served.includes_wanted) {
+		free(served.first);
+		return e;
+	}
+	/* A default root that has nodes must stay an error, or a repeated import would succeed. */
+	if (served.count == 1 && (!exists || e == ERROR_OK) &&
+	    root_inspect(i, served.first) == ERROR_OK) {
+		i->result->root_note = mem_format("using %s, the root of the cell's gateways",
+						  served.first);
+		e = ERROR_OK;
+	} else {
+		i->result->root_note = mem_format(
+			"warning: the cell's gateways use %s%s, and their clients do not see %s; --zookeeper-root chooses the root",
+			served.first, served.count > 1 ? " and other roots" : "", s->root);
+		e = root_inspect(i, s->root);
+	}
+	free(served.first);
+	return e;
+}
+
+static void room_inspect(struct import *i)
+{
+	char *trouble;
+	const enum error e = room_check(i->link, i->target.root, i->result->tree,
+					channel_acl_bytes(i->target.channel), i->target.has_remains,
+					&trouble);
+
+	if (e == ERROR_STORAGE_FULL) {
+		(void)fail(i, IMPORT_MISFIT, ERROR_GUARD_FAILED, trouble);
+	} else if (e != ERROR_OK) {
+		i->result->room_note = mem_format("cannot check the capacity and the quotas: %s",
+						  trouble);
+		free(trouble);
+	}
+}
+
 static void import(struct import *i, const struct import_settings *s)
 {
-	if (!target_did(i, target_inspect(&i->target)))
+	if (!target_did(i, root_choose(i, s)))
 		return;
-	i->result->tree = tree_new(s->inner_root, s->source.subtree);
+	i->result->tree = tree_new(path_in_cell(bytes_of_text(i->target.root)), s->source.subtree);
+	if (s->is_dry_run)
+		tree_allow_changes(i->result->tree);
 	if (!pass(i, "reading the source"))
 		return;
 	i->result->outcome = s->is_dry_run ? IMPORT_FITS : IMPORT_DONE;
-	if (s->is_dry_run)
+	if (s->is_dry_run) {
+		room_inspect(i);
 		return;
+	}
 	progress_catch_signals();
 	if (!copy(i) && i->target.has_begun)
 		undo(i);
 }
 
-static void remove_remains(struct import *i)
+static void remove_remains(struct import *i, const struct import_settings *s)
 {
-	enum error e = target_inspect(&i->target);
+	enum error e = root_choose(i, s);
 	bool found = false;
 
 	if (e == ERROR_OK || e == ERROR_NOT_EMPTY)
@@ -150,7 +217,7 @@ void import_run(const struct import_settings *s, struct import_result *ret_resul
 	char *trouble;
 	enum error e = cell_link_open(&s->cell, &link, &trouble);
 
-	*ret_result = (struct import_result){0};
+	*ret_result = (struct import_result){.root = mem_strdup(s->root)};
 	if (e != ERROR_OK) {
 		(void)fail(&i, IMPORT_FAILED, e, trouble);
 		return;
@@ -161,9 +228,9 @@ void import_run(const struct import_settings *s, struct import_result *ret_resul
 	i.progress.is_quiet = s->is_quiet;
 	i.target.channel = channel_new(link, s->source.timeout_ns);
 	i.target.progress = &i.progress;
-	i.target.root = s->root;
+	i.link = link;
 	if (s->only_removes)
-		remove_remains(&i);
+		remove_remains(&i, s);
 	else
 		import(&i, s);
 	ret_result->has_remains = i.target.has_remains;

@@ -32,7 +32,7 @@ struct tree {
 	struct tree_node **nodes;
 	size_t node_capacity;
 	struct tree_figures figures;
-	bool is_checking, is_stopped;
+	bool is_checking, is_stopped, allows_changes;
 
 	struct step *waiting; /* a stack */
 	size_t waiting_count, waiting_capacity;
@@ -49,7 +49,7 @@ __attribute__((format(printf, 4, 5))) static void refuse(struct tree *t, struct 
 {
 	va_list arguments;
 
-	if (n->is_refused)
+	if (n->is_refused || (reason == TREE_CHANGED && t->allows_changes))
 		return;
 	n->is_refused = true;
 	t->figures.changed += reason == TREE_CHANGED;
@@ -105,6 +105,11 @@ struct tree *tree_new(struct bytes root, struct bytes subtree)
 	top->listing_bytes = sizeof(TREE_SYSTEM_PATH) - 1;
 	step_add(t, top, ZK_GET_ACL, 0);
 	return t;
+}
+
+void tree_allow_changes(struct tree *t)
+{
+	t->allows_changes = true;
 }
 
 void tree_free(struct tree *t)
@@ -284,7 +289,7 @@ static bool is_unchanged(struct tree *t, struct tree_node *n, const struct znode
 {
 	const char *how = NULL;
 
-	if (is_ancestor(t, n))
+	if (is_ancestor(t, n) || t->allows_changes)
 		return true;
 	if (v->instance != n->created_zxid)
 		how = "was made anew";
@@ -400,7 +405,8 @@ static void take_contents(struct tree *t, struct tree_node *n, struct zk_reader 
 	if (r->failed || !is_unchanged(t, n, &v))
 		return;
 	if (contents.size > contents_max_bytes(n)) {
-		r->failed = true; /* Its Stat said less. */
+		r->failed = !t->allows_changes; /* Its Stat said less. */
+		refuse(t, n, TREE_CONTENTS, "it has grown beyond %zu bytes", contents_max_bytes(n));
 		return;
 	}
 	if (contents.size > ZNODE_CONTENTS_MAX_BYTES)

@@ -64,6 +64,8 @@ struct tree;
  * and below `subtree`, which is borrowed, and its ancestors are read. The ancestors may change. */
 struct tree *tree_new(struct bytes root, struct bytes subtree);
 void tree_free(struct tree *t);
+/* Accepts nodes that change while they are read. The tree is then only good for an estimate. */
+void tree_allow_changes(struct tree *t);
 
 /* Appends the frames of further requests, as long as they fit, and as many may be under way. */
 void tree_ask(struct tree *t, struct buffer *to);

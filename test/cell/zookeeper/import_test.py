@@ -7,10 +7,11 @@ import re
 import signal
 import socket
 import struct
+import subprocess
 
 from lib import cases
 from lib.cases import case
-from lib.cell import TOP, Cell, wait_for
+from lib.cell import CHUBBYD, TOP, Cell, wait_for
 from lib.relay import Relay
 from lib.zookeeper import ZooKeeper
 
@@ -373,6 +374,53 @@ def wrong_calls(w):
     assert "--zookeeper-root" in w.run(1, "failed", at)["message"] and not w.names()
     w.root += "/missing/root"
     w.run(2, "failed", at)
+
+
+@case
+def dry_run_checks_room(w):
+    """a dry run predicts whether the nodes fit into a quota, and checks the capacity"""
+    w.anew("/a")
+    in_batches(w.zk, "create", [f"/a/{i}" for i in range(100)], bytes(20000))
+    with Cell(1) as c:
+        def dry_run(status, outcome):
+            return ended(w.start("--json", "--dry-run", w.source.address, cell=c), status, outcome)
+
+        with w.gateway(c):
+            pass
+        c.chubby("quota", w.root, "--nodes", "103")  # The gateway has created three nodes.
+        assert "chubby quota" in dry_run(1, "does_not_fit")["message"]
+        c.chubby("quota", w.root, "--nodes", "104", "--size", "1M")
+        assert w.root in dry_run(1, "does_not_fit")["message"]
+        c.chubby("quota", w.root, "--size", "3M")
+        assert "cannot check" not in dry_run(0, "fits")["said"]
+        c.chubby("capacity", "--size", "2M")
+        assert "chubby capacity" in dry_run(1, "does_not_fit")["message"]
+
+
+@case
+def dry_run_of_live_source(w):
+    """a dry run accepts a node that is written all the time"""
+    w.anew("/offset")
+    p = w.start("--json", "--dry-run", w.source.address)
+    while p.poll() is None:
+        for write in [w.zk.set_async("/offset", b"1") for _ in range(50)]:
+            write.get()
+    assert ended(p, 0, "fits")["nodes"] == 2
+
+
+@case
+def served_root(w):
+    """by default the import uses the gateways' root, and warns if that has nodes already"""
+    w.anew("/app")
+    with Cell(1) as c, w.gateway(c):
+        def run():
+            return ended(subprocess.Popen(
+                [CHUBBYD, "import-zookeeper", "--json", w.source.address], env=c.env, text=True,
+                stdout=subprocess.PIPE, stderr=subprocess.PIPE), 0, "imported")
+
+        assert run()["root"] == w.root and c.chubby("cat", f"{w.root}/app").stdout == "/app"
+        second = run()
+        assert second["root"] == "/ls/local/zookeeper" and w.root in second["said"], second
 
 
 @case
