@@ -588,6 +588,24 @@ static void a_right_is_found_among_any_identities(void **state)
 	}
 }
 
+static void a_container_exceeds_a_quota_only_from_format_9(void **state)
+{
+	struct fixture *f = *state;
+	struct client g = client_new(f);
+	const struct entry quota = {.kind = ENTRY_QUOTA,
+				    .quota = {bytes_of_text("/z"), true, true, {0, 1}}};
+
+	cell_raise_format(f->cell, 8);
+	EXPECT(OK, CHANGE(f, &g, OP(CREATE, "/data", .container = false)));
+	EXPECT(OK, apply(f, &quota));
+	EXPECT(STORAGE_FULL, CHANGE(f, &g, OP(CREATE, "/l", .container = true)));
+	cell_raise_format(f->cell, 9);
+	EXPECT(STORAGE_FULL, CHANGE(f, &g, OP(CREATE, "/l", .container = false)));
+	EXPECT(STORAGE_FULL,
+	       CHANGE(f, &g, OP(CREATE, "/l", .container = true, .contents = bytes_of_text("x"))));
+	EXPECT(OK, CHANGE(f, &g, OP(CREATE, "/l", .container = true)));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, fixture_teardown)
@@ -607,6 +625,7 @@ int main(void)
 		TEST(the_lock_of_the_parent_shows_who_leads),
 		TEST(protected_contents_are_no_owner),
 		TEST(a_container_is_reaped_only_after_its_last_child),
+		TEST(a_container_exceeds_a_quota_only_from_format_9),
 		TEST(a_long_end_deletes_the_newest_nodes_first),
 		TEST(a_restore_ends_guests_with_their_nodes),
 		TEST(rows_that_contradict_each_other_are_refused),
