@@ -127,10 +127,10 @@ static void large_nodes_warn(struct tree *t)
 			largest_bytes = nodes[i]->contents.size;
 	}
 	if (largest_bytes > ZOOKEEPER_FRAME_MAX_BYTES)
-		complain(
-			PROGRAM,
-			"the largest node has %zu bytes: set jute.maxbuffer above that on all ZooKeeper servers",
-			largest_bytes);
+		complain(PROGRAM,
+			 "the largest node has %zu bytes: set jute.maxbuffer above that "
+			 "on all ZooKeeper servers",
+			 largest_bytes);
 }
 
 static int export_report(const struct export *x)

@@ -156,7 +156,8 @@ static enum error root_choose(struct import *i, const struct import_settings *s)
 		e = ERROR_OK;
 	} else {
 		i->result->root_note = mem_format(
-			"warning: the cell's gateways use %s%s, and their clients do not see %s; --zookeeper-root chooses the root",
+			"warning: the cell's gateways use %s%s, and their clients "
+			"do not see %s; --zookeeper-root chooses the root",
 			served.first, served.count > 1 ? " and other roots" : "", s->root);
 		e = root_inspect(i, s->root);
 	}

@@ -65,9 +65,9 @@ static char *bytes_lack(uint64_t need_bytes, uint64_t used_bytes, uint64_t limit
 		return NULL;
 	size_format(need_bytes, need, sizeof(need));
 	size_format(minus(limit_bytes, used_bytes), left, sizeof(left));
-	return mem_format(
-		"the nodes need %s, but %.*s has only %s free; delete data, or raise the limit with `chubby %s`",
-		need, (int)name.size, (const char *)name.data, left, command);
+	return mem_format("the nodes need %s, but %.*s has only %s free; delete data, or "
+			  "raise the limit with `chubby %s`",
+			  need, (int)name.size, (const char *)name.data, left, command);
 }
 
 static char *quota_lack(const struct plan *p, const struct wire_usage *q)

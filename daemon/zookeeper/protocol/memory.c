@@ -1,8 +1,3 @@
-/*
- * The memory for all clients. Every reader gets its own copy of an answer, so a herd can need more
- * than there is. Its reads then wait until earlier answers have been sent (G14). Clients are
- * evicted only if they stop reading, or if the limit is exceeded in spite of that.
- */
 #include "zookeeper/protocol/zookeeper_internal.h"
 
 /* A client that has read none of its pending output for this long is stalled. */
@@ -69,10 +64,9 @@ static void stuck_clients_end(struct zookeeper *z)
 	for (struct zk_link *l = z->lists[ZK_ALL]; l != NULL && !zk_memory_admits_read(z);
 	     l = l->next) {
 		if (is_stalled(l->client) && z->now_ns - l->client->moved_ns >= STUCK_NS)
-			zk_client_end(
-				l->client, ZOOKEEPER_END_UNREAD,
-				bytes_of_text(
-					"other clients wait for the gateway's memory, and it does not read"));
+			zk_client_end(l->client, ZOOKEEPER_END_UNREAD,
+				      bytes_of_text("other clients wait for the gateway's memory, "
+						    "and it does not read"));
 	}
 }
 

@@ -25,7 +25,8 @@
 #ifndef CHUBBY_ZOOKEEPER_INTERNAL_H
 #define CHUBBY_ZOOKEEPER_INTERNAL_H
 
-#include "zookeeper/protocol/leases.h"
+#include "zookeeper/protocol/flow/leases.h"
+#include "zookeeper/protocol/memory.h"
 #include "zookeeper/protocol/records/records.h"
 #include "zookeeper/protocol/turns.h"
 #include "zookeeper/protocol/snapshots.h"
@@ -236,12 +237,6 @@ struct zk_presence {
 	bool is_partitioned;
 };
 
-struct zk_memory {
-	size_t output_bytes, reserved_bytes; /* the sums of all clients and requests */
-	bool delays_reads;                   /* the last run left large reads waiting for memory */
-	int64_t sweep_ns; /* the earliest time of the next search for clients that do not read */
-};
-
 struct zookeeper {
 	struct zookeeper_config config;
 	struct zookeeper_figures *figures;
@@ -328,17 +323,6 @@ struct zk_frame zk_answer_begin(struct zookeeper_client *c, const struct zk_requ
 /* Both return true, as a zk_finish does that is done. */
 bool zk_frame_end(struct zookeeper_client *c, struct zk_frame *f);
 bool zk_answer(struct zookeeper_client *c, const struct zk_request *q, enum zk_error error);
-
-/* ---- memory.c ---- */
-/* Brings the client's share of the memory up to date. */
-void zk_client_count(struct zookeeper_client *c);
-/* Reserves memory for the answer to a large read, from the start of its call to the end. */
-void zk_memory_reserve(struct zookeeper *z, struct zk_request *q);
-void zk_memory_unreserve(struct zookeeper *z, struct zk_request *q);
-/* Whether another large read may begin. */
-bool zk_memory_admits_read(const struct zookeeper *z);
-void zk_clients_fit(struct zookeeper *z);
-int64_t zk_memory_next_tick(const struct zookeeper *z);
 
 /* ---- order.c ---- */
 void zk_request_arrived(struct zookeeper_client *c, struct bytes frame);
