@@ -152,11 +152,12 @@ static void turn(struct replica *r)
 {
 	struct net_event ev;
 	int64_t due_ns = engine_next_tick(r->engine, replica_time()), began_ns, now_ns;
+	const int64_t page_ns = time_earlier(r->board_at_ns, web_next_turn(r->web, clock_now_ns()));
 	bool fires;
 
 	net_next(r->net,
 		 r->gathering ? 0
-			      : time_earlier(time_earlier(due_ns, r->board_at_ns),
+			      : time_earlier(time_earlier(due_ns, page_ns),
 					     service_next_turn(&r->service)),
 		 &ev);
 	began_ns = clock_now_ns();

@@ -4,11 +4,24 @@
 
 #include "base/check.h"
 
-const struct lookup *lookups_ask(struct lookups *l, struct bytes path, int64_t now_ns)
+static bool question_equal(const struct web_question *a, const struct web_question *b)
+{
+	return a->kind == b->kind && a->filtered == b->filtered &&
+	       bytes_equal(a->subject, b->subject) && bytes_equal(a->after, b->after);
+}
+
+static struct bytes keep(struct bytes text, uint8_t ret_text[WEB_ARGUMENT_MAX_BYTES])
+{
+	CHECK(text.size <= WEB_ARGUMENT_MAX_BYTES);
+	if (text.size > 0)
+		memcpy(ret_text, text.data, text.size);
+	return (struct bytes){ret_text, text.size};
+}
+
+const struct lookup *lookups_ask(struct lookups *l, const struct web_question *q, int64_t now_ns)
 {
 	struct lookup *unused = NULL;
 
-	CHECK(path.size > 0 && path.size <= LOOKUP_PATH_MAX_BYTES);
 	for (struct lookup *row = l->rows; row < l->rows + LOOKUPS_MAX; row++) {
 		if (row->state == LOOKUP_ANSWERED && now_ns - row->at_ns >= LOOKUP_KEPT_NS) {
 			buffer_release(&row->text);
@@ -16,14 +29,13 @@ const struct lookup *lookups_ask(struct lookups *l, struct bytes path, int64_t n
 		}
 		if (row->state == LOOKUP_FREE)
 			unused = row;
-		else if (bytes_equal(path, (struct bytes){row->path, row->path_size}))
+		else if (question_equal(q, &row->question))
 			return row;
 	}
 	if (unused != NULL) {
-		*unused = (struct lookup){.state = LOOKUP_ASKED,
-					  .path_size = path.size,
-					  .at_ns = now_ns};
-		memcpy(unused->path, path.data, path.size);
+		*unused = (struct lookup){.state = LOOKUP_ASKED, .question = *q, .at_ns = now_ns};
+		unused->question.subject = keep(q->subject, unused->subject);
+		unused->question.after = keep(q->after, unused->after);
 	}
 	return unused;
 }

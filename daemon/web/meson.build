@@ -1,6 +1,7 @@
 microhttpd_dep = dependency('libmicrohttpd')
 web_files = custom_target('web_files', output: 'page_files.c',
-  input: ['page/index.html', 'page/page.css', 'page/page.js'],
+  input: ['page/index.html', 'page/page.css', 'page/page.js', 'page/lists.js', 'page/locks.js',
+    'page/sessions.js', 'page/space.js', 'page/waits.js'],
   command: [find_program('/usr/bin/python3'), files('embed.py'), '@OUTPUT@', '@INPUT@'])
 web_lib = static_library('web', files('lookups.c', 'metrics.c', 'status.c', 'trends.c', 'web.c'),
   files('local_host.c'), web_files,

@@ -21,6 +21,8 @@
 #define PAGE_MAX_BYTES ((size_t)8 << 20)
 /* Time for which a page that asked for a board counts as open. */
 #define WATCHED_FOR_NS (10 * NS_PER_S)
+/* While a page is open, an idle loop looks for its questions this often. */
+#define LOOKUP_POLL_NS (25 * NS_PER_MS)
 /* Nothing may come from elsewhere, no script or style inside a text may run, and no page may frame
  * this one. */
 #define CONTENT_POLICY                                                                             \
@@ -278,23 +280,70 @@ static enum MHD_Result status(struct web *w, struct MHD_Connection *connection,
 	return result;
 }
 
-/* ---- histories ------------------------------------------------------------------------------ */
+/* ---- lookups -------------------------------------------------------------------------------- */
 
-static enum MHD_Result history(struct web *w, struct MHD_Connection *connection)
+static const struct lookup_route {
+	const char *url;
+	const char *view;             /* the URL of the view that shows the answer; NULL: none */
+	const char *subject, *filter; /* names of arguments; there may be no filter */
+	enum web_question_kind kind;
+	bool needs_subject;
+} lookup_routes[] = {
+	{"/history.json", NULL, "path", NULL, WEB_HISTORY, true},
+	{"/lock.json", "/lock", "path", NULL, WEB_LOCK, true},
+	{"/locks.json", "/locks", "search", "awaited", WEB_LOCKS, false},
+	{"/session.json", "/session", "id", NULL, WEB_SESSION, true},
+	{"/sessions.json", "/sessions", "search", NULL, WEB_SESSIONS, false},
+	{"/space.json", "/space", "search", "full", WEB_SPACE, false},
+};
+
+/* A missing argument is empty. */
+static struct bytes argument(struct MHD_Connection *connection, const char *name)
 {
+	const char *text = NULL;
+	size_t size = 0;
+
+	if (name != NULL)
+		MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, name, strlen(name),
+					      &text, &size);
+	return text != NULL ? (struct bytes){(const uint8_t *)text, size} : bytes_of_text("");
+}
+
+static bool argument_is_sound(struct bytes text)
+{
+	return text.size <= WEB_ARGUMENT_MAX_BYTES && memchr(text.data, 0, text.size) == NULL;
+}
+
+static enum MHD_Result refuse_argument(struct MHD_Connection *connection, const char *name)
+{
+	char text[160];
+
+	snprintf(text, sizeof(text),
+		 "{\"error\":\"the argument %s must have 1 to %d bytes, and no zero byte\"}\n",
+		 name, WEB_ARGUMENT_MAX_BYTES);
+	return respond(connection, MHD_HTTP_BAD_REQUEST, "application/json", text);
+}
+
+static enum MHD_Result look_up(struct web *w, struct MHD_Connection *connection,
+			       const struct lookup_route *route)
+{
+	const struct web_question q = {
+		.kind = route->kind,
+		.subject = argument(connection, route->subject),
+		.after = argument(connection, "after"),
+		.filtered = bytes_equal(argument(connection, route->filter), bytes_of_text("1")),
+	};
 	const struct lookup *row;
 	enum MHD_Result result;
-	const char *path = NULL;
-	size_t size = 0;
 
 	if (!host_header_is_local(w, connection))
 		return refuse_host_header(connection);
-	MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, "path", 4, &path, &size);
-	if (path == NULL || size == 0 || size > LOOKUP_PATH_MAX_BYTES)
-		return respond(connection, MHD_HTTP_BAD_REQUEST, "application/json",
-			       "{\"error\":\"the argument path is missing or too long\"}\n");
+	if (!argument_is_sound(q.subject) || (route->needs_subject && q.subject.size == 0))
+		return refuse_argument(connection, route->subject);
+	if (!argument_is_sound(q.after))
+		return refuse_argument(connection, "after");
 	pthread_mutex_lock(&w->mutex);
-	row = lookups_ask(&w->lookups, (struct bytes){(const uint8_t *)path, size}, clock_now_ns());
+	row = lookups_ask(&w->lookups, &q, clock_now_ns());
 	if (row == NULL) {
 		result = respond(connection, MHD_HTTP_TOO_MANY_REQUESTS, "application/json",
 				 "{}\n");
@@ -310,7 +359,15 @@ static enum MHD_Result history(struct web *w, struct MHD_Connection *connection)
 	return result;
 }
 
-void web_answer_lookup(struct web *w, web_history_maker *make, void *context)
+int64_t web_next_turn(struct web *w, int64_t now_ns)
+{
+	const bool is_wanted = w != NULL &&
+			       (web_watched(w, now_ns) || atomic_load(&w->has_lookups));
+
+	return is_wanted ? now_ns + LOOKUP_POLL_NS : TIME_NEVER;
+}
+
+void web_answer_lookup(struct web *w, web_answer_maker *make, void *context)
 {
 	struct lookup *row;
 	struct buffer text;
@@ -321,7 +378,7 @@ void web_answer_lookup(struct web *w, web_history_maker *make, void *context)
 		return;
 	row = lookups_next(&w->lookups);
 	if (row != NULL) {
-		good = make(context, (struct bytes){row->path, row->path_size}, &text);
+		good = make(context, &row->question, &text);
 		lookup_answer(row, good, text, clock_now_ns());
 	}
 	atomic_store(&w->has_lookups, lookups_next(&w->lookups) != NULL);
@@ -365,8 +422,15 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 			"`kubectl port-forward` or an SSH tunnel\n");
 	if (strcmp(url, "/status.json") == 0)
 		return status(w, connection, &s);
-	if (strcmp(url, "/history.json") == 0)
-		return history(w, connection);
+	for (size_t i = 0; i < sizeof(lookup_routes) / sizeof(lookup_routes[0]); i++) {
+		const struct lookup_route *route = &lookup_routes[i];
+
+		if (strcmp(url, route->url) == 0)
+			return look_up(w, connection, route);
+		/* All views are one document, whose script reads the URL. */
+		if (route->view != NULL && strcmp(url, route->view) == 0)
+			url = "/";
+	}
 	for (size_t i = 0; i < page_file_count; i++) {
 		const struct page_file *f = &page_files[i];
 
@@ -378,9 +442,10 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 		return respond_bytes(connection, MHD_HTTP_OK, f->type,
 				     (struct bytes){f->data, f->size}, MHD_RESPMEM_PERSISTENT);
 	}
-	return respond(connection, MHD_HTTP_NOT_FOUND, "text/plain",
-		       "there are /, /readyz, /healthz, /livez, /metrics, /status.json and "
-		       "/history.json\n");
+	return respond(
+		connection, MHD_HTTP_NOT_FOUND, "text/plain",
+		"there are /, /locks, /sessions, /space, /readyz, /healthz, /livez, /metrics, "
+		"/status.json and /history.json\n");
 }
 
 /* Called when the headers are complete, then for each part of a body, and at its end. A client that

@@ -7,9 +7,11 @@
  *   /readyz       likewise, while it also votes, is caught up and hears from a master
  *   /livez        200 "ok" while the replica's loop turns
  *   /metrics      counters, gauges and histograms in the Prometheus text format
- *   /             the status page for people; it asks for
- *   /status.json  what it shows, and for
- *   /history.json the holds of one lock; 202 until the loop has answered (lookups.h)
+ *   /             the status page for people; /locks, /lock, /sessions, /session and /space are
+ *                 its other views
+ *   /status.json  what the overview shows
+ *   /NAME.json    a page of the view NAME, or for "history" the holds of one lock; 202 until the
+ *                 loop has answered (lookups.h)
  *
  * A gateway has the first four.
  *
@@ -176,10 +178,32 @@ void web_publish_gateway(struct web *w, const struct web_gateway *gateway);
 bool web_watched(struct web *w, int64_t now_ns);
 /* Takes a board: locks and sessions as a JSON object. The buffer passes to the web. */
 void web_board(struct web *w, struct buffer *text);
-/* Makes the JSON of /history.json for a path. False: the text is a refusal. */
-typedef bool web_history_maker(void *context, struct bytes path, struct buffer *ret_text);
-/* Answers one request for a history, if one waits. `w` may be NULL. */
-void web_answer_lookup(struct web *w, web_history_maker *make, void *context);
+
+#define WEB_ARGUMENT_MAX_BYTES 1100 /* more than any path */
+
+/* What a view asks the replica's loop. Its texts have at most WEB_ARGUMENT_MAX_BYTES, and no zero
+ * byte. */
+struct web_question {
+	enum web_question_kind {
+		WEB_HISTORY,
+		WEB_LOCK,
+		WEB_LOCKS,
+		WEB_SESSION,
+		WEB_SESSIONS,
+		WEB_SPACE,
+	} kind;
+	struct bytes subject; /* a path, the id of a session, or the search in a list */
+	struct bytes after;   /* where the previous page ended; empty: this is the first page */
+	bool filtered;        /* only locks with waiters, or only quotas that are nearly full */
+};
+
+/* Makes the JSON that answers a question. False: the text is a refusal. */
+typedef bool web_answer_maker(void *context, const struct web_question *q, struct buffer *ret_text);
+/* Answers one question, if one waits. `w` may be NULL. */
+void web_answer_lookup(struct web *w, web_answer_maker *make, void *context);
+/* Returns when an idle loop should next call web_answer_lookup(), or TIME_NEVER. `w` may be
+ * NULL. */
+int64_t web_next_turn(struct web *w, int64_t now_ns);
 /* Closes it; NULL is allowed. */
 void web_close(struct web *w);
 

@@ -230,6 +230,8 @@ cell_tests = [
   ['upgrade-previous', 'cell',    900, 'storm worker', 'upgrade replaced snapshots --release previous'],
   ['watch',            'cell',    300, 'watchers'],
   ['web',              'nightly', 360, ''],
+  ['web_views',        'cell',    180, ''],
+  ['web_views-long',   'soak',    900, 'bench_fill holder', 'web_views one_lock_among_100000'],
   ['wrapper',          'cell',    180, 'told'],
 
   ['crowd',            'alone',   300, 'bench_driver'],
@@ -409,7 +411,7 @@ endif
 # Other tests would distort the latencies that these measure, so they run one at a time
 # where time bounds are enforced.
 timed_tests = ['cache-long', 'claim_crowd', 'claim_crowd-long', 'full_cell-long', 'shards',
-  'slow_handshakes-long', 'thin_links-long', 'watch-long', 'zookeeper-neighbours']
+  'slow_handshakes-long', 'thin_links-long', 'watch-long', 'web_views-long', 'zookeeper-neighbours']
 
 foreach row : cell_tests
   name = row[0]

@@ -6,9 +6,10 @@ import re
 import select
 import subprocess
 import tempfile
+import urllib.parse
 import urllib.request
 
-from lib.cell import DIRECT
+from lib.cell import DIRECT, wait_for
 
 SHOTS = os.environ.get("CHUBBY_SHOTS")
 WIDE, PHONE = "1100,1900", "390,2600"
@@ -34,12 +35,12 @@ def metrics(c, replica):
     return {name: float(value) for name, value in re.findall(r"(?m)^(chubby_\S+) (\S+)$", text)}
 
 
-def browse(c, replica, *options):
+def browse(c, replica, *options, view=""):
     """The page as Chromium has it after a while."""
     with tempfile.TemporaryDirectory(prefix="chubby-browser-") as home:
         r = subprocess.run(
             [*CHROMIUM, f"--user-data-dir={home}", "--virtual-time-budget=5000", *options,
-             f"http://127.0.0.1:{c.base + 200 + replica}/"],
+             f"http://127.0.0.1:{c.base + 200 + replica}/{view}"],
             capture_output=True, text=True, timeout=120, check=True)
     return r.stdout
 
@@ -106,6 +107,23 @@ class Browser:
         """Clicks in one step, since the page may replace a row between two."""
         self.value(f"document.querySelector({json.dumps(selector)}).click()")
 
+    def wait_text(self, selector: str, words: str) -> None:
+        wait_for(f"{words} in {selector}",
+                 lambda: any(words in text for text in self.texts(selector)))
+
+    def go(self, view: str) -> None:
+        """Opens a URL, which may be relative to the page. Returns when the old document is gone."""
+        self.call("Page.navigate", url=urllib.parse.urljoin(self.url, view))
+
+    def follow(self, selector: str) -> None:
+        """Opens the target of a link."""
+        self.go(self.value(f"document.querySelector({json.dumps(selector)}).href"))
+
+    def fits(self) -> bool:
+        """Returns whether nothing has to be scrolled sideways."""
+        return self.value("[document.documentElement, ...document.querySelectorAll('.scroll')]"
+                          ".every((e) => e.scrollWidth <= e.clientWidth)")
+
     def enter(self, selector, text=None):
         """Replaces what is in a field by the text, or else by the clipboard. Returns the result."""
         field = f"document.querySelector({json.dumps(selector)})"
@@ -122,5 +140,8 @@ class Browser:
 
     def shoot(self, name):
         if SHOTS:
+            whole = self.call("Page.getLayoutMetrics")["cssContentSize"]
+            picture = self.call("Page.captureScreenshot", captureBeyondViewport=True,
+                                clip={**whole, "scale": 1})
             with open(f"{SHOTS}/{name}.png", "wb") as file:
-                file.write(base64.b64decode(self.call("Page.captureScreenshot")["data"]))
+                file.write(base64.b64decode(picture["data"]))

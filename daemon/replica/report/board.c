@@ -300,12 +300,7 @@ static bool next_session(struct board *b, const struct cell *cell)
 	b->after = s->id.n;
 	return !add_element(b, before,
 			    json_add(&b->text, b->written > 0 ? "," : "") &&
-				    board_add_session(&b->text, cell, s->id) &&
-				    json_add(&b->text,
-					     ",\"lock_count\":%u,\"lease_ms\":%" PRId64
-					     ",\"since\":%" PRId64 "}",
-					     s->lock_count, s->lease_ns / NS_PER_MS,
-					     s->created_unix_ms));
+				    board_add_session_row(&b->text, cell, s));
 }
 
 static void next_stage(struct board *b)

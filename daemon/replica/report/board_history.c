@@ -55,20 +55,31 @@ static bool add_holds(struct buffer *b, const struct cell *cell, struct bytes pa
 	return fits && json_add(b, "],\"more\":%s", i < found ? "true" : "false");
 }
 
+const char *board_inner_path(const struct cell *cell, struct bytes full_path,
+			     struct bytes *ret_path)
+{
+	const char *trouble = "the path is in another cell";
+	struct bytes name, path;
+
+	if (path_parse(full_path, &name, &path, &trouble) != ERROR_OK ||
+	    !(bytes_equal(name, cell_meta(cell)->name) ||
+	      bytes_equal(name, bytes_of_text("local"))))
+		return trouble;
+	*ret_path = path;
+	return NULL;
+}
+
 bool board_history(const struct cell *cell, struct bytes full_path, enum board_reveal reveal,
 		   struct buffer *ret_text)
 {
-	const char *trouble = "the path is in another cell";
+	struct bytes path = BYTES_NONE;
+	const char *trouble = board_inner_path(cell, full_path, &path);
 	struct buffer *b = ret_text;
-	struct bytes name, path;
 	const struct node *n;
 
 	buffer_init(b, TEXT_MAX_BYTES);
-	if (path_parse(full_path, &name, &path, &trouble) != ERROR_OK ||
-	    !(bytes_equal(name, cell_meta(cell)->name) ||
-	      bytes_equal(name, bytes_of_text("local")))) {
-		CHECK(json_add(b, "{\"error\":") && json_text(b, bytes_of_text(trouble)) &&
-		      json_add(b, "}\n"));
+	if (trouble != NULL) {
+		CHECK(board_add_refusal(b, trouble));
 		return false;
 	}
 	n = cell_node_shown_at(cell, path);

@@ -14,6 +14,9 @@ enum board_reveal {
 	BOARD_REVEAL_ALL,
 };
 
+/* Finds the path inside the cell for /ls/CELL/PATH. Returns NULL, or what is wrong. */
+const char *board_inner_path(const struct cell *cell, struct bytes full_path,
+			     struct bytes *ret_path);
 /* Makes `ret_text`, which the caller releases. False: the path is wrong, and the text says why. */
 bool board_history(const struct cell *cell, struct bytes full_path, enum board_reveal reveal,
 		   struct buffer *ret_text);

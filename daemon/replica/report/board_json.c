@@ -36,6 +36,19 @@ bool board_add_session(struct buffer *b, const struct cell *cell, struct session
 	       json_add(b, ",\"principal\":") && json_text(b, s->principal);
 }
 
+bool board_add_session_row(struct buffer *b, const struct cell *cell, const struct session *s)
+{
+	return board_add_session(b, cell, s->id) &&
+	       json_add(b, ",\"lock_count\":%u,\"lease_ms\":%" PRId64 ",\"since\":%" PRId64 "}",
+			s->lock_count, s->lease_ns / NS_PER_MS, s->created_unix_ms);
+}
+
+bool board_add_refusal(struct buffer *b, const char *trouble)
+{
+	return json_add(b, "{\"error\":") && json_text(b, bytes_of_text(trouble)) &&
+	       json_add(b, "}\n");
+}
+
 bool board_add_owner(struct buffer *b, struct bytes owner)
 {
 	return owner.size == 0 || (json_add(b, ",\"owner\":") && json_text(b, owner));
@@ -112,8 +125,7 @@ static bool add_wait(struct buffer *b, const struct cell *cell, const struct loc
 	const struct lock_waiter *w = &l->waiters[position];
 	uint64_t around[CELL_WITHIN_MAX];
 	const uint32_t count = cell_sessions_around(cell, w->session, around);
-	bool fits = json_add(b, ",\"probe\":%s,\"second\":%s,\"within\":[",
-			     w->probe ? "true" : "false",
+	bool fits = json_add(b, ",\"second\":%s,\"within\":[",
 			     is_second(cell, l, position) ? "true" : "false");
 
 	for (uint32_t i = 0; fits && i < count; i++)
@@ -121,33 +133,59 @@ static bool add_wait(struct buffer *b, const struct cell *cell, const struct loc
 	return fits && json_add(b, "]");
 }
 
-bool board_add_lock(struct buffer *b, const struct cell *cell, const struct node *n, bool in_recipe)
+/* Which holders and waiters of a lock are written, and how. */
+struct lock_form {
+	uint32_t first, holders, waiters;
+	bool in_recipe, for_graph;
+};
+
+static bool add_lock(struct buffer *b, const struct cell *cell, const struct node *n,
+		     struct lock_form f)
 {
 	const struct lock *l = n->lock;
 	bool fits = json_add(b, "{\"path\":") && board_add_path(b, n) &&
 		    board_add_full_path(b, cell, n) &&
-		    json_add(b, ",\"in_recipe\":%s", in_recipe ? "true" : "false") &&
+		    json_add(b, ",\"in_recipe\":%s", f.in_recipe ? "true" : "false") &&
 		    json_add(b,
 			     ",\"mode\":\"%s\",\"token\":%" PRIu64 ",\"delayed\":%s,"
 			     "\"holder_count\":%u,\"waiter_count\":%u,\"holders\":[",
 			     mode_name(l->mode), l->holder_count > 0 ? l->period.n : 0,
 			     l->delay_ns > 0 ? "true" : "false", l->holder_count, l->waiter_count);
 
-	for (uint32_t i = 0; fits && i < l->holder_count && i < BOARD_HOLDERS_SHOWN; i++) {
-		fits = json_add(b, i > 0 ? "," : "") &&
+	for (uint32_t i = f.first; fits && i < l->holder_count && i - f.first < f.holders; i++) {
+		fits = json_add(b, i > f.first ? "," : "") &&
 		       board_add_session(b, cell, l->holders[i].session) &&
 		       board_add_owner(b, l->holders[i].owner) &&
 		       json_add(b, ",\"since\":%" PRId64 "}", l->holders[i].since_unix_ms);
 	}
 	fits = fits && json_add(b, "],\"waiters\":[");
-	for (uint32_t i = 0; fits && i < l->waiter_count && i < BOARD_WAITERS_SHOWN; i++) {
+	for (uint32_t i = f.first; fits && i < l->waiter_count && i - f.first < f.waiters; i++) {
 		const struct lock_waiter *w = &l->waiters[i];
 
-		fits = json_add(b, i > 0 ? "," : "") && board_add_session(b, cell, w->session) &&
-		       board_add_owner(b, w->owner) && add_holds(b, cell, w->session) &&
-		       add_wait(b, cell, l, i) &&
+		fits = json_add(b, i > f.first ? "," : "") &&
+		       board_add_session(b, cell, w->session) && board_add_owner(b, w->owner) &&
+		       add_holds(b, cell, w->session) &&
+		       (!f.for_graph || add_wait(b, cell, l, i)) &&
+		       json_add(b, ",\"probe\":%s", w->probe ? "true" : "false") &&
 		       json_add(b, ",\"mode\":\"%s\",\"since\":%" PRId64 "}", mode_name(w->mode),
 				w->since_unix_ms);
 	}
 	return fits && json_add(b, "]}");
+}
+
+bool board_add_lock(struct buffer *b, const struct cell *cell, const struct node *n, bool in_recipe)
+{
+	const struct lock_form form = {.holders = BOARD_HOLDERS_SHOWN,
+				       .waiters = BOARD_WAITERS_SHOWN,
+				       .in_recipe = in_recipe,
+				       .for_graph = true};
+
+	return add_lock(b, cell, n, form);
+}
+
+bool board_add_lock_part(struct buffer *b, const struct cell *cell, const struct node *n,
+			 uint32_t first, uint32_t count)
+{
+	return add_lock(b, cell, n,
+			(struct lock_form){.first = first, .holders = count, .waiters = count});
 }

@@ -17,5 +17,13 @@ bool board_add_path(struct buffer *b, const struct node *n);
 /* Adds an object. `in_recipe`: the page shows the lock as a part of a recipe. */
 bool board_add_lock(struct buffer *b, const struct cell *cell, const struct node *n,
 		    bool in_recipe);
+/* Adds the same with `count` holders and `count` waiters from the position `first` on. It omits
+ * what only the graph of waits needs, so its work does not depend on the length of the queue. */
+bool board_add_lock_part(struct buffer *b, const struct cell *cell, const struct node *n,
+			 uint32_t first, uint32_t count);
+/* Adds an object for a list of sessions. */
+bool board_add_session_row(struct buffer *b, const struct cell *cell, const struct session *s);
+/* Adds the whole answer to a wrong question. */
+bool board_add_refusal(struct buffer *b, const char *trouble);
 
 #endif

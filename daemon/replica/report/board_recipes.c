@@ -189,6 +189,13 @@ static bool add_parts(struct buffer *b, const struct cell *cell, const struct no
 	       (r->kind->most != SLOTS_MAX || add_waiters(b, cell, r->users, &u));
 }
 
+uint32_t board_recipe_visits(const struct cell *cell, const struct node *directory)
+{
+	struct recipe r;
+
+	return recognize(cell, directory, &r) && r.kind != NULL ? r.kind->most : 1;
+}
+
 bool board_add_recipe(struct buffer *b, const struct cell *cell, const struct node *directory)
 {
 	struct recipe r;

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "wire/path.h"
-#include "replica/report/board_history.h"
+#include "replica/report/board_lookup.h"
 
 /* Pause between two steps of a board, and between two boards. The time that the last board took is
  * added to the second one. */
@@ -372,7 +372,7 @@ void replica_publish(struct replica *r)
 
 /* With certificates, other machines get no history, and this one only what ACLs leave to all.
  * Without them, a history goes as far as the port for clients, where everybody may read it. */
-static bool make_history(void *context, struct bytes path, struct buffer *ret_text)
+static bool make_answer(void *context, const struct web_question *q, struct buffer *ret_text)
 {
 	const struct replica *r = context;
 	enum board_reveal reveal = r->config->tls != NULL ? BOARD_REVEAL_PUBLIC : BOARD_REVEAL_ALL;
@@ -380,7 +380,7 @@ static bool make_history(void *context, struct bytes path, struct buffer *ret_te
 	if (web_page_is_open(r->web) &&
 	    (r->config->tls != NULL || !r->config->insecure_plaintext_beyond_loopback))
 		reveal = BOARD_REVEAL_NONE;
-	return board_history(engine_cell(r->engine), path, reveal, ret_text);
+	return board_lookup(engine_cell(r->engine), q, reveal, ret_text);
 }
 
 void replica_board_turn(struct replica *r, int64_t now_ns)
@@ -388,7 +388,7 @@ void replica_board_turn(struct replica *r, int64_t now_ns)
 	int64_t began_ns;
 	struct buffer text;
 
-	web_answer_lookup(r->web, make_history, r);
+	web_answer_lookup(r->web, make_answer, r);
 	if (!web_watched(r->web, now_ns)) {
 		/* A page that is opened later must not begin with an old board. */
 		if (r->board != NULL)

@@ -37,7 +37,8 @@ def names_stay_text():
         page = browse(c, 1, "--dump-dom")
         title = re.search(r"<title>(.*?)</title>", page).group(1)
         assert title == "local/1 chubby", title
-        assert "<img" not in page and page.count("<script") == 1, page
+        page += browse(c, 1, "--dump-dom", view="locks")
+        assert "<img" not in page and page.count("<script") == page.count("<script src="), page
         text = html.unescape(re.sub(r"<[^>]*>", "", page))
         assert web_scene.EVIL in text and web_scene.EVIL_SCRIPT in text, text
         assert "\u202e" not in page and "/\\u202egnp.exe" in text, text
@@ -143,49 +144,51 @@ def a_busy_cell_is_usable():
                     client.renew()
                 return any(words in text for text in page.texts(selector))
             cells.wait_for(f"{words} in {selector}", shown)
-        page.resize(1100, 2400)
         wait_text("#knot-verdict", "order 4711 and restock wait for each other, at /ls/local/stock")
         wait_text("#circles svg text", "order 4711")
+        (end_deadlock,) = page.texts("#circles code")
+        page.resize(1100, 2400)
+        page.go("locks")
         for selector, words in (("td", "2 of 2 slots taken"),
                                 ("td", "4 of 4 shards held, 1 worker"),
                                 ("td[data-label=standbys]", ":5432"),
                                 ("td[data-label='awaited by']", "sleep")):
-            wait_text(f"#recipe-rows {selector}", words)
-        assert sorted(page.texts("#recipe-rows code")) == [
-            "/ls/local/db", "/ls/local/downloads", "/ls/local/orders"]
-        assert not page.texts("#recipe-rows .warn-text") and not page.texts("#trees figure")
+            wait_text(f"#lock-rows {selector}", words)
+        assert page.texts("#lock-rows code") == [
+            "/ls/local/db", "/ls/local/downloads", odd, "/ls/local/orders",
+            *(f"/ls/local/row-{i:04}" for i in range(21))]
+        assert not page.texts("#lock-rows div.warn-text") and not page.texts("#trees figure")
         page.shoot("busy")
-        page.click("#lock-rows-all")
-        paths = page.texts("#lock-rows code")
-        assert paths == [odd, "/ls/local/stock", *(f"/ls/local/row-{i:04}" for i in range(298))]
-
         page.resize(390, 1500)
         page.shoot("busy-phone")
-        assert page.value("[document.documentElement, ...document.querySelectorAll('.scroll')]"
-                          ".every((e) => e.scrollWidth <= e.clientWidth)")
+        assert page.fits()
+        page.follow("#locks-pager a[rel=next]")
+        wait_text("#lock-rows tr:first-child", "/ls/local/row-0021")
+
+        page.click("#locks-filter")
+        page.enter("#locks-search", "it's")
+        wait_text("#lock-rows tr:only-child", "order 4711")
         page.click("#lock-rows .copy")
-        assert "order 4711" in c.chubby("who", page.enter("#filter")).stdout
-        page.click("#lock-rows td[data-label]")
-        wait_text("#holds tr", web_scene.EVIL)
-        assert len(page.texts("#holds tr")) == 2 and not page.texts("img")
-        assert page.value("(e => e.scrollWidth <= e.clientWidth)(document.querySelector('dialog'))")
+        assert "order 4711" in c.chubby("who", page.enter("#locks-search")).stdout
+        wait_text("#lock-rows tr:only-child", "order 4711")
+        page.follow("#lock-rows a.path")
+        wait_text("#holds tr:only-child", web_scene.EVIL)
+        wait_text("#waiters tr:only-child", "restock")
+        assert page.fits() and not page.texts("img")
         page.shoot("history-phone")
         (command,) = page.texts("#history-command code")
         assert "order 4711" in subprocess.check_output(
             ["sh", "-c", '"$0"' + command.removeprefix("chubby"), cells.CHUBBY],
             env=c.env, text=True)
-        page.click("#history-close")
-        page.enter("#filter", "/ls/local/row-4999")
-        page.click("#look-up")
-        wait_text("#holds tr", "batch-19")
-        page.click("#history-close")
-        page.enter("#filter", "downloads")
-        page.click("#recipe-rows .history")
-        wait_text("#holds tr", "holds it now")
-        assert page.texts("#history-title") == ["History of /ls/local/downloads/slot-1"]
+        page.go("locks?search=/ls/local/row-4999")
+        wait_text("#lock-rows tr:only-child", "batch-19")
+        page.enter("#locks-search", "downloads")
+        wait_text("#lock-rows tr:only-child", "semaphore")
+        page.follow("#lock-rows a.path")
+        wait_text("#lock-rows tr:first-child", "/ls/local/downloads/slot-1")
 
-        (command,) = page.texts("#circles code")
-        c.chubby(*command.split()[1:])
+        page.go("")
+        c.chubby(*end_deadlock.split()[1:])
         clients.remove(ship)
         assert c.chubby("deadlocks").stdout == "no deadlock\n"
         wait_text("#events li", f"lost the lock {odd}"[:26])
@@ -220,7 +223,10 @@ def operations_at_a_glance():
                            for p in seen(c, c.wait_master())["trends"])
             page.resize(1100, 1500)
             with Gateway(c):
+                page.go("locks")
                 wait_text("#queue-rows td", re.escape(queue) + r" copy\|3\|1\|1\|\d+ ")
+                assert not page.texts("img")
+                page.go("")
                 wait_text("#gateway-rows td", r"pid \d+\|. has a session")
                 wait_text("#upkeep dd", r"(expires in \d+ days\|on [-\d]+\|){2}\d+ s ago\|.*KiB")
                 cells.wait_for("the master's latency", has_measured)
@@ -307,6 +313,8 @@ def nothing_else_is_served():
                 ("/status.json", {"Host": "127.0.0.1.rebound.example"}, None, 403),
                 ("/status.json", {}, b"x", 405), ("/", {}, b"x", 405),
                 ("/history.json?path=/ls/local/a", {"Host": "rebound.example"}, None, 403),
+                ("/locks.json", {"Host": "rebound.example"}, None, 403),
+                ("/locks", {"Host": "rebound.example"}, None, 403),
                 ("/history.json", {}, None, 400),
                 ("/history.json?path=" + "a" * 2000, {}, None, 400),
                 ("/page.jsx", {}, None, 404)):
@@ -330,7 +338,8 @@ def metrics_alone():
         for path in ("/metrics", "/healthz", "/livez"):
             with ask(c, 1, path) as answer:
                 assert b"secret" not in answer.read(), path
-        for path in ("/", "/status.json", "/page.js", "/page.css", "/history.json?path=/secret"):
+        for path in ("/", "/status.json", "/page.js", "/page.css", "/history.json?path=/secret",
+                     "/locks", "/locks.json", "/sessions.json", "/space.json"):
             try:
                 with ask(c, 1, path):
                     raise AssertionError(f"{path} was answered")

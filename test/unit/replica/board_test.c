@@ -12,6 +12,7 @@
 #include "base/rng.h"
 #include "replica/report/board.h"
 #include "replica/report/board_cycles.h"
+#include "replica/report/board_lookup.h"
 #include "replica/report/board_queues.h"
 
 #define MANY 100000
@@ -89,6 +90,47 @@ static void empty_cell(void **state)
 	assert_int_equal(json_array_size(json_object_get(board, "sessions")), 0);
 	json_decref(board);
 	board_free(b);
+}
+
+/* Searches the locks, and checks the number of rows and the end of the page. */
+static void assert_page(const struct fixture *f, const char *search, size_t rows, const char *next)
+{
+	const struct web_question q = {.kind = WEB_LOCKS, .subject = bytes_of_text(search)};
+	const int64_t began_ns = computed_ns();
+	struct buffer text;
+	json_t *page;
+
+	assert_true(board_lookup(f->cell, &q, BOARD_REVEAL_NONE, &text));
+	assert_in_time(computed_ns() - began_ns < STEP_MOST_NS);
+	page = json_loadb((const char *)text.data, text.size, 0, NULL);
+	assert_non_null(page);
+	assert_int_equal(json_array_size(json_object_get(page, "rows")), rows);
+	if (next == NULL)
+		assert_true(json_is_null(json_object_get(page, "next")));
+	else
+		assert_string_equal(json_string_value(json_object_get(page, "next")), next);
+	json_decref(page);
+	buffer_release(&text);
+}
+
+/* The end of a page shows how many locks the search has visited. */
+static void searches_are_bounded(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+	char path[32];
+
+	for (int i = 0; i < 4 * BOARD_PAGE_VISITS; i++) {
+		(void)snprintf(path, sizeof(path), "/%05d", i);
+		quick_acquire(f, s, quick_file(f, s, path), 1);
+	}
+	/* A prefix leads to its locks without a visit to the earlier or later ones. */
+	assert_page(f, "/ls/local/08000", 1, NULL);
+	assert_page(f, "/ls/local/0001", 10, NULL);
+	assert_page(f, "/ls/local/07", BOARD_PAGE_ROWS, "/07024");
+	/* Words are compared with each lock and with its holder. */
+	(void)snprintf(path, sizeof(path), "/%05d", BOARD_PAGE_VISITS / 2 - 1);
+	assert_page(f, "nobody", 0, path);
 }
 
 static void many_locks(void **state)
@@ -501,6 +543,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(queue_deleted_under_the_cursors, fixture_setup,
 						fixture_teardown),
 		cmocka_unit_test_setup_teardown(many_locks, fixture_setup, fixture_teardown),
+		cmocka_unit_test_setup_teardown(searches_are_bounded, fixture_setup,
+						fixture_teardown),
 		cmocka_unit_test_setup_teardown(tangled_first, fixture_setup, fixture_teardown),
 		cmocka_unit_test_setup_teardown(cell_changes_meanwhile, fixture_setup,
 						fixture_teardown),

@@ -185,7 +185,8 @@ static void test_lookups_are_bounded(void **state)
 			char path[16];
 
 			snprintf(path, sizeof(path), "/%d", i % paths);
-			lookups_ask(&l, bytes_of_text(path), i * NS_PER_MS);
+			lookups_ask(&l, &(struct web_question){.subject = bytes_of_text(path)},
+				    i * NS_PER_MS);
 			row = lookups_next(&l);
 			if (row == NULL)
 				continue;

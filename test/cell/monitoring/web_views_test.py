@@ -1,0 +1,172 @@
+"""The views of the status page: the replica searches and pages its locks, sessions and quotas.
+
+With CHUBBY_SHOTS=DIR, Chromium leaves pictures there.
+"""
+import json
+import time
+import urllib.error
+import urllib.parse
+from typing import Any
+
+import web_scene
+from lib import cases, filled, raw
+from lib import cell as cells
+from lib.browser import Browser, ask
+from lib.bystander import Bystander
+from lib.cases import case, long_case
+
+ROWS = 25
+
+
+def look_up(c: cells.Cell, view: str, **arguments: Any) -> Any:
+    def answered() -> Any:
+        with ask(c, 1, f"/{view}.json?{urllib.parse.urlencode(arguments)}") as answer:
+            return answer.status == 200 and json.load(answer)
+    return cells.wait_for(f"the answer to {view}", answered)
+
+
+def all_rows(c: cells.Cell, view: str, **arguments: Any) -> list[Any]:
+    rows, after = [], ""
+    while after is not None:
+        page = look_up(c, view, after=after, **arguments)
+        assert len(page["rows"]) <= ROWS, page
+        rows += page["rows"]
+        after = page["next"]
+    return rows
+
+
+@case
+def lists_are_searched_and_paged() -> None:
+    """the pages of each list have every matching row once, and wrong arguments are refused"""
+    with cells.Cell(1, tls=False) as c:
+        master = raw.Raw(raw.master_of(c.servers))
+        names = sorted(["é & +", "row", "rov", "rox", *(f"row-{i}" for i in range(49))])
+        batch = web_scene.Client(master, "Batch", "chubby lock: import --password secret", 77)
+        assert all(batch.lock(name) for name in names)
+        queue = [web_scene.Client(master, "app", "worker", 1, owner=f"job {i}") for i in range(30)]
+        assert not any(client.lock("rox") for client in queue)
+        for i in range(27):
+            c.chubby("mkdir", f"/ls/local/team-{i:02}")
+            c.chubby("quota", f"/ls/local/team-{i:02}", "--nodes", "1")
+        c.chubby("put", "/ls/local/team-26/file", "x")
+
+        def locks(view: str = "locks", **arguments: Any) -> list[str]:
+            return [row["path"][1:] for row in all_rows(c, view, **arguments)]
+        assert locks() == locks(search="/l") == locks(search="bATCH") == names
+        assert locks(search="/ls/local/row") == [n for n in names if n.startswith("row")]
+        assert locks(search="/ls/local/é &") == ["é & +"]
+        assert locks(awaited=1) == locks(search="job 3") == ["rox"]
+        assert not locks(search="/ls/local/s") and not locks(search="secret")
+        assert locks("session", id=batch.id) == names
+        assert [waiter["session"] for part in all_rows(c, "lock", path="/ls/local/rox")
+                for waiter in part["waiters"]] == [client.id for client in queue]
+        for search, wanted in (("worker", queue), ("77", [batch]), (batch.id, [batch]),
+                               ("secret", [])):
+            assert [row["session"] for row in all_rows(c, "sessions", search=search)] == [
+                client.id for client in wanted], search
+        assert look_up(c, "session", id=1)["session"] is None
+        assert locks("space") == [f"team-{i:02}" for i in range(27)]
+        assert len(locks("space", search="/ls/local/team-1")) == 10
+        (full,) = all_rows(c, "space", full=1)
+        assert (full["path"], full["nodes"], full["limit_nodes"]) == ("/team-26", 1, 1), full
+
+        for view, arguments in (("locks", {"search": "/ls/other/a"}), ("locks", {"search": "\0"}),
+                                ("locks", {"after": "a" * 1101}), ("lock", {}),
+                                ("lock", {"path": "a"}), ("sessions", {"after": "x"}),
+                                ("lock", {"path": "/ls/local/rox", "after": 2 ** 32}),
+                                ("session", {"id": 2 ** 64})):
+            try:
+                raise AssertionError(look_up(c, view, **arguments))
+            except urllib.error.HTTPError as refusal:
+                assert refusal.code == 400 and json.load(refusal)["error"], (view, arguments)
+
+
+def look_at_views(page: Browser, name: str, views: dict[str, tuple[str, str]]) -> None:
+    """Opens each URL, and waits for its words. No view may be wider than a phone."""
+    for url, (selector, words) in views.items():
+        page.go(url)
+        page.wait_text(selector, words)
+        for size, width in (("desktop", 1100), ("phone", 390)):
+            page.resize(width, 700)
+            assert page.fits(), (url, size)
+            page.shoot(f"{name}-{url.split('?')[0] or 'overview'}-{size}")
+        assert not page.texts("img"), url
+
+
+@case
+def views_have_urls() -> None:
+    """each view opens by its URL, also on a phone and without a quorum, and links to the others"""
+    cases.needs("chromium")
+    with cells.Cell(3, tls=False) as c:
+        c.hold_restarts()
+        own = c.wait_master()
+        for team, nodes in (("billing", "5"), ("search", "1000")):
+            c.chubby("mkdir", f"/ls/local/{team}")
+            c.chubby("quota", f"/ls/local/{team}", "--size", "64M", "--nodes", nodes)
+        c.chubby("lock", "--owner", "invoice run 41", "/ls/local/billing/ledger", "--", "true")
+        with Browser(c, own) as page:
+            master = raw.Raw(raw.master_of(c.servers))
+            billing = web_scene.Client(master, "app1", "billing", 4711, owner="invoice run 42")
+            report = web_scene.Client(master, "app2", "report --all", 815)
+            evil = web_scene.Client(master, web_scene.EVIL, web_scene.EVIL_SCRIPT, 1)
+            assert all(billing.lock(f"billing/{name}") for name in ("ledger", "eu", "us"))
+            assert report.lock("search/index") and evil.lock("search/crawl")
+            assert not report.lock("billing/ledger")
+            look_at_views(page, "healthy", {
+                "": ("#verdict", "1 more may fail"),
+                "locks": ("#trees figure", "invoice run 42"),
+                "lock?path=/ls/local/billing/ledger": ("#holds tr", "invoice run 41"),
+                "sessions": ("#session-rows tr", web_scene.EVIL),
+                f"session?id={report.id}": ("#session-locks tr", "/ls/local/search/index"),
+                "space": ("#quota-rows td", "3 of 5 (60%)")})
+            page.follow("#quota-rows a")
+            page.wait_text("#lock-rows tr", "/ls/local/billing/eu")
+            assert len(page.texts("#lock-rows tr")) == 3
+            page.click("#locks-filter")
+            cells.wait_for("the filter", lambda: len(page.texts("#lock-rows tr")) == 1)
+            assert page.value("location.search") == "?search=/ls/local/billing/&awaited=1"
+            page.follow("#lock-rows a.path")
+            page.wait_text("#holders tr", "invoice run 42")
+            page.follow("#waiters a")
+            page.wait_text("#session-facts dd", "app2 pid 815 report --all")
+
+            assert billing.lock("billing/asia") and billing.lock("billing/africa")
+            assert not billing.lock("search/index")
+            c.kill(*({1, 2, 3} - {own}))
+            page.wait_text("#verdict.bad", "")
+            look_at_views(page, "failing", {
+                "": ("#circles figure", "Deadlock of 2"),
+                "locks": ("#lock-rows tr", "/ls/local/billing/asia"),
+                "space": ("#quota-rows .bad-text", "5 of 5 (100%)")})
+        c.allow_restarts()
+
+
+@long_case
+def one_lock_among_100000() -> None:
+    """a browser finds one of 100,000 held locks within a second, and a bystander is not delayed"""
+    cases.needs("chromium")
+    count = 100000
+    with cells.Cell(3, tls=False) as c, filled.locks(c, "/ls/local/many", count, count):
+        bystander = Bystander(c, every_ms=20)
+        with Browser(c, c.wait_master()) as page:
+            began = time.monotonic()
+            cells.wait_for("undisturbed calls", lambda: len(bystander.waits(began)) >= 200)
+            before, began, took = bystander.longest_wait(began), time.monotonic(), []
+            page.go("locks")
+            page.wait_text("#locks-count", "100,00")
+            for number in range(count - 1, 10000, -9000):
+                path = f"/ls/local/many/{number // 5000}/{number}"
+                typed = time.monotonic()
+                page.enter("#locks-search", path)
+                cells.wait_for(path, lambda p=path: page.texts("#lock-rows code") == [p],
+                               interval=0.01)
+                took.append(time.monotonic() - typed)
+            # This is the most expensive search, because it uses all of its visits.
+            page.enter("#locks-search", "nobody")
+            page.wait_text("#locks-note", "The next page continues the search")
+            during = bystander.longest_wait(began)
+        bystander.check()
+        print(f"searches took {min(took):.2f} to {max(took):.2f} s; the bystander's longest call "
+              f"took {before:.3f} s before them and {during:.3f} s meanwhile")
+        cases.within(1, max(took), "a search")
+        cases.within(before + 0.1, during, "the bystander's longest call")
