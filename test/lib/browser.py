@@ -68,6 +68,7 @@ class Browser:
         target = self.call("Target.createTarget", url=self.url)
         self.session = self.call("Target.attachToTarget", **target, flatten=True)
         self.call("Emulation.setFocusEmulationEnabled", enabled=True)
+        self.call("Emulation.setScrollbarsHidden", hidden=True)
         return self
 
     def __exit__(self, *_):

@@ -140,6 +140,9 @@ function verdict(s) {
 		return ["bad", `No master is known to this replica: it can grant nothing.${missing}`];
 	if (!s.healthy)
 		return ["bad", `This replica takes no part. Replica ${s.master} is master.`];
+	/* A master keeps its title for a moment after it has lost its followers. */
+	if (2 * down.length >= voters.length && down.length > 0)
+		return ["bad", `The cell has lost its quorum.${missing}`];
 	if (s.tolerates === 0 && voters.length > 2)
 		return ["bad", `The cell works, but if one more replica fails it stops.${missing}`];
 	const percent = s.capacity_bytes > 0 ? 100 * s.usage_bytes / s.capacity_bytes : 0;

@@ -20,7 +20,7 @@ function quotaRow(q) {
 
 function drawSpace(page) {
 	showCards("space-figures", [["Nodes", byteSize(page.node_bytes)], ["Sessions", byteSize(page.session_bytes)],
-		["Lock history", byteSize(page.history_bytes)], ["Reserve beyond the capacity", byteSize(page.reserve_bytes)]]);
+		["Set aside for lock history", byteSize(page.history_bytes)], ["Reserve beyond the capacity", byteSize(page.reserve_bytes)]]);
 	showPage("quota-rows", page.rows, quotaRow);
 	return pageNote(page, argument("search") + argument("full") === ""
 		? "No directory has a quota. “chubby quota” sets one." : "No quota matches.");

@@ -204,6 +204,7 @@ function waitsLeftOut(b, trees) {
 }
 
 function showWaits({board, now}) {
+	const wasHidden = at("knot").hidden;
 	at("knot").hidden = !board || (board.circle_count === 0 && board.searched_all);
 	at("deadlocks").hidden = !board || board.circle_count === 0;
 	if (!board)
@@ -219,5 +220,8 @@ function showWaits({board, now}) {
 	at("circles").querySelectorAll(".age").forEach((age, i) => {
 		age.textContent = `for ${span(now - board.circles[i].since)}`;
 	});
+	/* The browser could not follow a link to this section while it was hidden. */
+	if (wasHidden && location.hash === "#knot")
+		at("knot").scrollIntoView();
 	show("trees", trees.slice(0, TREES_MAX), (shown) => shown.map(drawTree));
 }

@@ -81,9 +81,12 @@ def lists_are_searched_and_paged() -> None:
                 assert refusal.code == 400 and json.load(refusal)["error"], (view, arguments)
 
 
-def look_at_views(page: Browser, name: str, views: dict[str, tuple[str, str]]) -> None:
+def look_at_views(page: Browser, name: str, clients: list[web_scene.Client],
+                  views: dict[str, tuple[str, str]]) -> None:
     """Opens each URL, and waits for its words. No view may be wider than a phone."""
     for url, (selector, words) in views.items():
+        for client in clients:
+            client.renew()
         page.go(url)
         page.wait_text(selector, words)
         for size, width in (("desktop", 1100), ("phone", 390)):
@@ -112,9 +115,9 @@ def views_have_urls() -> None:
             assert all(billing.lock(f"billing/{name}") for name in ("ledger", "eu", "us"))
             assert report.lock("search/index") and evil.lock("search/crawl")
             assert not report.lock("billing/ledger")
-            look_at_views(page, "healthy", {
+            look_at_views(page, "healthy", [billing, report, evil], {
                 "": ("#verdict", "1 more may fail"),
-                "locks": ("#trees figure", "invoice run 42"),
+                "locks": ("#lock-rows tr", "invoice run 42"),
                 "lock?path=/ls/local/billing/ledger": ("#holds tr", "invoice run 41"),
                 "sessions": ("#session-rows tr", web_scene.EVIL),
                 f"session?id={report.id}": ("#session-locks tr", "/ls/local/search/index"),
@@ -133,12 +136,23 @@ def views_have_urls() -> None:
             assert billing.lock("billing/asia") and billing.lock("billing/africa")
             assert not billing.lock("search/index")
             c.kill(*({1, 2, 3} - {own}))
-            page.wait_text("#verdict.bad", "")
-            look_at_views(page, "failing", {
+            page.wait_text("#verdict.bad", "No master is known")
+            look_at_views(page, "failing", [], {
                 "": ("#circles figure", "Deadlock of 2"),
                 "locks": ("#lock-rows tr", "/ls/local/billing/asia"),
                 "space": ("#quota-rows .bad-text", "5 of 5 (100%)")})
         c.allow_restarts()
+
+
+# Measures in the browser, from the input to the frame that shows its result.
+STOPWATCH = """
+let typedAt, searchTook;
+document.addEventListener("input", (event) => [typedAt, searchTook] = [event.timeStamp, undefined]);
+new MutationObserver(() => requestAnimationFrame(() => {
+    if (document.querySelector("#lock-rows code")?.textContent === argument("search"))
+        searchTook ??= performance.now() - typedAt;
+})).observe(document.getElementById("lock-rows"), {childList: true});
+"""
 
 
 @long_case
@@ -154,13 +168,12 @@ def one_lock_among_100000() -> None:
             before, began, took = bystander.longest_wait(began), time.monotonic(), []
             page.go("locks")
             page.wait_text("#locks-count", "100,00")
+            page.value(STOPWATCH)
             for number in range(count - 1, 10000, -9000):
                 path = f"/ls/local/many/{number // 5000}/{number}"
-                typed = time.monotonic()
                 page.enter("#locks-search", path)
-                cells.wait_for(path, lambda p=path: page.texts("#lock-rows code") == [p],
-                               interval=0.01)
-                took.append(time.monotonic() - typed)
+                took.append(cells.wait_for(path, lambda: page.value("searchTook")) / 1000)
+                assert page.texts("#lock-rows code") == [path]
             # This is the most expensive search, because it uses all of its visits.
             page.enter("#locks-search", "nobody")
             page.wait_text("#locks-note", "The next page continues the search")
