@@ -35,12 +35,12 @@ def metrics(c, replica):
     return {name: float(value) for name, value in re.findall(r"(?m)^(chubby_\S+) (\S+)$", text)}
 
 
-def browse(c, replica, *options, view=""):
+def browse(c, replica, *options):
     """The page as Chromium has it after a while."""
     with tempfile.TemporaryDirectory(prefix="chubby-browser-") as home:
         r = subprocess.run(
             [*CHROMIUM, f"--user-data-dir={home}", "--virtual-time-budget=5000", *options,
-             f"http://127.0.0.1:{c.base + 200 + replica}/{view}"],
+             f"http://127.0.0.1:{c.base + 200 + replica}/"],
             capture_output=True, text=True, timeout=120, check=True)
     return r.stdout
 

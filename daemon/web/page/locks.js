@@ -42,10 +42,10 @@ function lockRow(l, now) {
 
 function recipeRow(r, now) {
 	const l = r.lock ?? {holders: [], waiters: [], holder_count: 0, waiter_count: 0};
-	const calm = (list) => list.slice(0, 3).map((p) => party({...p, holds: []}, now));
+	const calm = (list, note) => list.slice(0, 3).map((p) => party({...p, holds: []}, now, note));
 	if (r.kind === "election")
 		return pathRow(r.full_path, make("div", `election, token ${l.token}`, {class: "faint"}), urlOf("lock", {path: r.full_path}),
-			parties("leader", calm(l.holders), l.holder_count), parties("standbys", calm(l.waiters), l.waiter_count));
+			parties("leader", calm(l.holders, ", leader"), l.holder_count), parties("standbys", calm(l.waiters, ", standby"), l.waiter_count));
 	const shards = r.kind === "shards", word = shards ? "shard" : "slot";
 	const about = [shards ? `${number(r.taken)} of ${number(r.size)} shards held, ${plural(r.user_count, "worker", "workers")}`
 		: `semaphore, ${r.taken} of ${r.size} slots taken`, r.delayed ? `${number(r.delayed)} in lock-delay` : "",

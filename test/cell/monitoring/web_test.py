@@ -37,7 +37,10 @@ def names_stay_text():
         page = browse(c, 1, "--dump-dom")
         title = re.search(r"<title>(.*?)</title>", page).group(1)
         assert title == "local/1 chubby", title
-        page += browse(c, 1, "--dump-dom", view="locks")
+        with Browser(c, 1) as locks:
+            locks.go("locks")
+            locks.wait_text("#lock-rows tr", web_scene.EVIL_SCRIPT)
+            page += locks.value("document.documentElement.outerHTML")
         assert "<img" not in page and page.count("<script") == page.count("<script src="), page
         text = html.unescape(re.sub(r"<[^>]*>", "", page))
         assert web_scene.EVIL in text and web_scene.EVIL_SCRIPT in text, text
