@@ -79,6 +79,7 @@ struct codec_gossip {
 	/* See engine/clock_trust.h; 0: its wall clock is trusted. */
 	int64_t wall_jump_ms, wall_distrust_ms;
 	bool stop_asked, stop_claimed, needs_receiver, settling; /* see engine/stop_wait.c */
+	bool serves, tells_serves;                               /* see engine/horizon.c */
 };
 
 /* The chosen log for a peer that is behind. The owner of the struct holds a reference to each

@@ -140,6 +140,8 @@ static const struct field gossip_rows[] = {
 	BOOL(Gossip, needs_receiver, codec_gossip, needs_receiver),
 	BOOL(Gossip, settling, codec_gossip, settling),
 	I64(Gossip, quorum_write_ns, codec_gossip, quorum_write_ns),
+	BOOL(Gossip, serves, codec_gossip, serves),
+	BOOL(Gossip, tells_serves, codec_gossip, tells_serves),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 

@@ -336,6 +336,8 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		.revision = cell_meta(e->cell)->revision.n,
 		.chosen = paxos_chosen(e->paxos).n,
 		.state = engine_state(e),
+		.serves = engine_serves(e, at.now_ns),
+		.tells_serves = true,
 		.version = bytes_of_text(e->config.version),
 		.format = ENGINE_FORMAT,
 		.write_ns = paxos_write_ns(e->paxos, at.now_ns),

@@ -218,6 +218,7 @@ unit_tests = {
     'engine_capacity': [engine_dep],
     'engine_damage': [simulated_cell],
     'engine_distance': [simulated_cell],
+    'engine_horizon': [simulated_cell],
     'lineage': [engine_dep],
     'save_pace': [engine_dep, fixtures['cell']],
     'transfer': [simulated_cell],

@@ -34,21 +34,23 @@ static struct backup_made *free_entry(struct backups *b)
 
 /* A backup that was read to its end is kept only in case its last piece is requested again, so it
  * gives way when the disk is short of space. */
-static void copy_state(struct backups *b, struct posted_event *p, struct store_backup **ret_backup)
+static void copy_state(struct backups *b, const struct backup_job *job, struct posted_event *p,
+		       struct store_backup **ret_backup)
 {
-	p->error = store_backup_make(b->replica->store, clock_wall_unix_ms(), ret_backup, &p->text);
+	p->error = store_backup_make(b->replica->store, job->taken_unix_ms, ret_backup, &p->text);
 	for (uint32_t i = 0; i < BACKUPS_MADE_MAX && p->error == ERROR_STORAGE_FULL; i++) {
 		if (!b->made[i].read)
 			continue;
 		drop(&b->made[i]);
 		free(p->text);
 		p->text = NULL;
-		p->error = store_backup_make(b->replica->store, clock_wall_unix_ms(), ret_backup,
+		p->error = store_backup_make(b->replica->store, job->taken_unix_ms, ret_backup,
 					     &p->text);
 	}
 }
 
-static struct backup_made *make(struct backups *b, struct posted_event *p)
+static struct backup_made *make(struct backups *b, const struct backup_job *job,
+				struct posted_event *p)
 {
 	struct backup_made *m = free_entry(b);
 
@@ -59,7 +61,7 @@ static struct backup_made *make(struct backups *b, struct posted_event *p)
 		return NULL;
 	}
 	drop(m);
-	copy_state(b, p, &m->backup);
+	copy_state(b, job, p, &m->backup);
 	if (p->error != ERROR_OK)
 		return NULL;
 	while (m->id == 0)
@@ -80,7 +82,7 @@ static struct backup_made *find(struct backups *b, uint64_t id, struct posted_ev
 
 static void serve(struct backups *b, const struct backup_job *job, struct posted_event *p)
 {
-	struct backup_made *m = job->id == 0 ? make(b, p) : find(b, job->id, p);
+	struct backup_made *m = job->id == 0 ? make(b, job, p) : find(b, job->id, p);
 
 	if (m == NULL)
 		return;
@@ -98,7 +100,7 @@ static void do_job(struct backups *b, const struct backup_job *job)
 
 	buffer_init(&p.data, WIRE_BACKUP_PIECE_BYTES);
 	if (job->call.n == 0)
-		copy_state(b, &p, &p.piece.backup);
+		copy_state(b, job, &p, &p.piece.backup);
 	else
 		serve(b, job, &p);
 	replica_post(b->replica, p);

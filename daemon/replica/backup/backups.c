@@ -4,6 +4,8 @@
 
 /* Time in which a replica must catch up. If it cannot, another one should make the backup. */
 #define BEHIND_NS (5 * NS_PER_S)
+/* A scheduled backup waits longer, because one is often due when a replica returns. */
+#define SCHEDULED_BEHIND_NS (30 * NS_PER_S)
 /* Pause after a scheduled backup that failed; shorter if they are made more often. */
 #define AGAIN_S 600
 /* Time after which the log says that the directory is slow, or hangs. */
@@ -139,6 +141,8 @@ static void give(struct replica *r, const struct backup_job *job)
 
 static void begin(struct replica *r, struct net_call call, uint64_t revision)
 {
+	const int64_t taken_unix_ms = clock_wall_unix_ms();
+	const int64_t now_ns = clock_now_ns();
 	struct backups *b = r->backups;
 
 	if (b->waiting_count == BACKUPS_WAITING_MAX) {
@@ -149,7 +153,9 @@ static void begin(struct replica *r, struct net_call call, uint64_t revision)
 	b->waiting[b->waiting_count++] = (struct backup_waiting){
 		.call = call,
 		.revision = revision,
-		.until_ns = clock_now_ns() + BEHIND_NS,
+		.taken_unix_ms = taken_unix_ms,
+		.began_ns = now_ns,
+		.until_ns = now_ns + (call.n == 0 ? SCHEDULED_BEHIND_NS : BEHIND_NS),
 	};
 }
 
@@ -161,20 +167,34 @@ void backups_request(struct replica *r, struct net_call call, const struct reque
 	else if (request->backup.revision > REVISION_MAX)
 		refuse(r, call, ERROR_INVALID_ARGUMENT, "no cell has such a large revision");
 	else if (request->backup.id != 0)
-		give(r, &(struct backup_job){call, request->backup.id, request->backup.offset});
+		give(r, &(struct backup_job){.call = call,
+					     .id = request->backup.id,
+					     .offset = request->backup.offset});
 	else
 		begin(r, call, request->backup.revision);
 }
 
 /* ---- the loop ------------------------------------------------------------------------------- */
 
-/* Returns whether this replica has applied what the backup must hold. Scheduled backups also need a
- * master, since a replica that is cut off would save an old state. */
-static bool is_applied(const struct replica *r, const struct backup_waiting *w)
+/* Returns whether this replica has applied what the backup must hold. A client names the revision.
+ * A scheduled backup must hold every write that was acknowledged before its time. */
+static bool is_applied(const struct replica *r, struct backup_waiting *w)
 {
-	if (w->call.n == 0 && paxos_leader(engine_paxos(r->engine), clock_now_ns()).n == 0)
-		return false;
-	return cell_meta(engine_cell(r->engine))->revision.n >= w->revision;
+	if (w->call.n != 0)
+		return cell_meta(engine_cell(r->engine))->revision.n >= w->revision;
+	if (!w->has_horizon)
+		w->has_horizon = engine_horizon(r->engine, w->began_ns, clock_now_ns(),
+						&w->horizon);
+	return w->has_horizon && engine_applied(r->engine).n >= w->horizon.n;
+}
+
+static const char *why_late(const struct backup_waiting *w)
+{
+	if (w->slot.n != 0)
+		return "the disk of this replica is too slow";
+	if (w->call.n == 0 && !w->has_horizon)
+		return "there is no master, so this replica may be behind";
+	return "this replica is behind the others";
 }
 
 /* Returns whether the call is dealt with; *ret_save: the state must be saved for it. */
@@ -187,14 +207,11 @@ static bool look(struct replica *r, struct backup_waiting *w, struct slot on_dis
 	if (w->slot.n == 0 && is_applied(r, w))
 		w->slot = engine_applied(r->engine);
 	if (w->slot.n != 0 && on_disk.n >= w->slot.n) {
-		give(r, &(struct backup_job){.call = w->call});
+		give(r, &(struct backup_job){.call = w->call, .taken_unix_ms = w->taken_unix_ms});
 		return true;
 	}
 	if (clock_now_ns() >= w->until_ns) {
-		refuse(r, w->call, ERROR_UNAVAILABLE,
-		       w->slot.n != 0   ? "the disk of this replica is too slow"
-		       : w->call.n == 0 ? "there is no master, so this replica may be behind"
-					: "this replica is behind the others");
+		refuse(r, w->call, ERROR_UNAVAILABLE, why_late(w));
 		return true;
 	}
 	*ret_save |= w->slot.n != 0;

@@ -3,7 +3,9 @@
  * piece by piece, and on a schedule, into a directory.
  *
  * A backup holds all that was applied when it was asked for. state.db is behind that. So the loop
- * first saves the state, and gives the thread its job when the state is on the disk.
+ * first saves the state, and gives the thread its job when the state is on the disk. A scheduled
+ * backup also waits until this replica has applied every write that the cell had acknowledged when
+ * the backup became due. The file carries that time, not the time at which it was written.
  *
  * All functions belong to the replica's thread.
  */

@@ -27,6 +27,7 @@ struct backup_job {
 	struct net_call call;
 	uint64_t id; /* 0: make a new one */
 	uint64_t offset;
+	int64_t taken_unix_ms; /* of a new one */
 };
 
 struct backup_made {
@@ -62,9 +63,11 @@ struct backups {
 	uint32_t waiting_count;
 	struct backup_waiting {
 		struct net_call call;
-		uint64_t revision; /* that must be applied */
-		struct slot slot;  /* that must be on the disk; 0: not known yet */
-		int64_t until_ns;
+		uint64_t revision;   /* that must be applied */
+		struct slot slot;    /* that must be on the disk; 0: not known yet */
+		struct slot horizon; /* that a scheduled one must have applied */
+		bool has_horizon;
+		int64_t taken_unix_ms, began_ns, until_ns;
 	} waiting[BACKUPS_WAITING_MAX];
 
 	/* Belongs to the thread. */

@@ -306,6 +306,21 @@ def by_the_clock():
 
 
 @case
+def scheduled_after_absence() -> None:
+    """a returning replica catches up before it makes the backup that is due"""
+    with cells.Cell(3, by_hand=True) as c:
+        directory = c.path("backups")
+        os.mkdir(directory)
+        c.stop(3)
+        for n in range(FILES):
+            c.chubby("put", f"/ls/local/file-{n}", "-", stdin="x" * 200000)
+        c.start(3, options=["--backup-directory", directory])
+        c.wait_logged(3, "backup of revision")
+        (name,) = os.listdir(directory)
+        assert verify(f"{directory}/{name}")["nodes"] > FILES, cases.violated("a stale backup")
+
+
+@case
 def other_cells_backups_stay():
     """a restored cell neither deletes the backups of its predecessor nor counts them as its own"""
     with cells.Cell(1, by_hand=True) as c:
