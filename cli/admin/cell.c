@@ -10,19 +10,23 @@
 #include "support/server_list.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "wire/cell_plan.h"
 
 #define INIT_TIMEOUT_DEFAULT_MS 60000
 
 static struct {
 	struct create_options create;
 	bool single, numbered;
-} options;
+} options = {.create.lock_wait_ms = -1};
 
 static const struct option_row option_rows[] = {
 	OPTION_TEXT(options.create.from_backup, "from-backup", "FILE",
 		    "restore FILE, - (standard input) or latest"),
 	OPTION_NUMBER(options.create.above, "above", 0, REVISION_MAX,
 		      "restore with fencing tokens greater than N"),
+	OPTION_TIME(options.create.lock_wait_ms, "lock-wait", 0, CELL_PLAN_LOCK_WAIT_MAX_MS,
+		    "restore: grant no locks for TIME (default: 27s)",
+		    .want = "a time from 0 to 24h"),
 	OPTION_FLAG(options.create.rename, "rename",
 		    "restore a backup of a cell with another name"),
 	OPTION_FLAG(options.create.empty, "empty", "create an empty cell even if backups exist"),
@@ -110,6 +114,8 @@ static const char *options_conflict(const struct cli *c)
 
 	if (o->from_backup == NULL && (o->above != 0 || o->rename))
 		return "--above and --rename require --from-backup";
+	if (o->from_backup == NULL && o->lock_wait_ms >= 0)
+		return "--lock-wait requires --from-backup";
 	if (o->from_backup != NULL && o->empty)
 		return "use either --from-backup or --empty";
 	if ((o->from_backup != NULL || o->empty) && strcmp(c->arguments[0], "init") != 0)
@@ -177,7 +183,9 @@ const struct command command_cell = {
 		   "\n"
 		   "--from-backup latest restores the newest intact backup in the replicas'\n"
 		   "backup directories. The old cell must be stopped permanently. With\n"
-		   "--from-backup or --empty, the addresses default to --servers.\n",
+		   "--from-backup or --empty, the addresses default to --servers. A restore\n"
+		   "takes the replica IDs from the certificates. The restored cell grants no\n"
+		   "locks for --lock-wait, so that holders of the old cell can stop.\n",
 	.options = option_rows,
 	.timeout_help = "maximum wait for the replicas (default: 1m)",
 	.least = 1,

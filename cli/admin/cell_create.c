@@ -108,8 +108,13 @@ static int conclude(struct creation *m)
 
 static int steps_run(struct creation *m)
 {
-	const struct cell_init_source source = {source_kind(m->options), m->backup.digest,
-						m->options->above};
+	const struct cell_init_source source = {
+		.kind = source_kind(m->options),
+		.digest = m->backup.digest,
+		.tokens_above = m->options->above,
+		.lock_wait_ms = m->options->lock_wait_ms >= 0 ? m->options->lock_wait_ms
+							      : CELL_PLAN_LOCK_WAIT_DEFAULT_MS,
+	};
 	struct cell_calls *c = m->calls;
 	uint8_t random[CELL_INIT_RANDOM_BYTES];
 	const char *names[MEMBERS_MAX];
@@ -132,6 +137,23 @@ static int steps_run(struct creation *m)
 	if (status == 0)
 		status = conclude(m);
 	return status == CELL_SERVES ? 0 : status;
+}
+
+/* Reports the wait of the plan that was carried out, which another command may have drawn. */
+static void tell_lock_wait(const struct creation *m)
+{
+	const struct cell_plan *p = &m->init.plan;
+
+	if (m->init.result != CELL_INIT_MADE || p->backup_digest == 0)
+		return;
+	if (p->format < CELL_PLAN_FORMAT_LOCK_WAIT && m->options->lock_wait_ms != 0)
+		say("warning: these replicas are too old for --lock-wait, and grant locks at once");
+	else if (p->format >= CELL_PLAN_FORMAT_LOCK_WAIT && p->lock_wait_ms > 0)
+		say("the cell grants no locks in its first %g s, so that earlier holders can stop",
+		    (double)p->lock_wait_ms / 1000);
+	else if (m->options->lock_wait_ms != 0)
+		say("warning: this restore was begun with --lock-wait 0, so the cell "
+		    "grants locks at once");
 }
 
 static int show(const struct creation *m)
@@ -175,6 +197,8 @@ int cell_create(struct cell_calls *calls, const struct create_options *options)
 		status = steps_run(m);
 	if (status == 0)
 		status = show(m);
+	if (status == 0)
+		tell_lock_wait(m);
 	if (m->backup.fd >= 0)
 		close(m->backup.fd);
 	free(m);

@@ -7,6 +7,7 @@
 struct create_options {
 	const char *from_backup; /* NULL, a file, "-" or "latest" */
 	uint64_t above;
+	int64_t lock_wait_ms; /* -1: the default */
 	bool empty, rename;
 };
 

@@ -380,6 +380,8 @@ static int show_json(const struct cli *c, const struct view *v)
 			    json_integer(r != NULL ? (json_int_t)r->status.guest_count : 0));
 	json_object_set_new(j, "claims",
 			    json_integer(r != NULL ? (json_int_t)r->status.claim_count : 0));
+	json_object_set_new(j, "restore_wait_ms",
+			    json_integer(r != NULL ? r->status.restore_wait_ns / NS_PER_MS : 0));
 	json_object_set_new(j, "gateways", json_integer(r != NULL ? r->status.gateway_count : 0));
 	json_object_set_new(j, "committing", json_boolean(r != NULL && v->stall == NULL));
 	json_object_set_new(j, "stall", json_of_stall(v->stall));
@@ -501,6 +503,9 @@ static void print_counts(const struct reply *r)
 		       r->status.znode_count, r->status.guest_count);
 	if (r->status.claim_count > 0)
 		printf("; %" PRIu64 " claims", r->status.claim_count);
+	if (r->status.restore_wait_ns > 0)
+		printf("; restored: grants no locks for another %.1f s",
+		       (double)r->status.restore_wait_ns / NS_PER_S);
 }
 
 static void show_text(const struct cli *c, const struct view *v)

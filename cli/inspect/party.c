@@ -88,13 +88,14 @@ json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
 		json_array_append_new(holders, json_of_party(&l->holders[i], now_unix_ms, true));
 	for (uint32_t i = 0; i < l->shown_waiter_count; i++)
 		json_array_append_new(waiters, json_of_party(&l->waiters[i], now_unix_ms, false));
-	return json_pack("{s:o, s:s, s:I, s:I, s:o, s:o, s:I, s:I, s:I}", "path",
+	return json_pack("{s:o, s:s, s:I, s:I, s:o, s:o, s:I, s:I, s:I, s:I}", "path",
 			 json_of_bytes(l->path), "mode", mode_name(l->mode), "instance",
 			 (json_int_t)l->instance, "lock_generation", (json_int_t)l->lock_generation,
 			 "holders", holders, "waiters", waiters, "waiter_count",
 			 (json_int_t)l->waiter_count, "lock_delay_ms",
 			 (json_int_t)(l->lock_delay_ns / NS_PER_MS), "lock_delay_left_ms",
-			 (json_int_t)(l->lock_delay_left_ns / NS_PER_MS));
+			 (json_int_t)(l->lock_delay_left_ns / NS_PER_MS), "restore_wait_ms",
+			 (json_int_t)(l->restore_wait_ns / NS_PER_MS));
 }
 
 void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
@@ -105,6 +106,9 @@ void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
 		printf(", in lock-delay of %.1f s, %.1f s left",
 		       (double)l->lock_delay_ns / NS_PER_S,
 		       (double)l->lock_delay_left_ns / NS_PER_S);
+	if (l->restore_wait_ns > 0)
+		printf(", the restored cell grants no locks for another %.1f s",
+		       (double)l->restore_wait_ns / NS_PER_S);
 	printf("\n");
 	for (uint32_t i = 0; i < l->holder_count; i++)
 		print_party("holder", &l->holders[i], now_unix_ms);

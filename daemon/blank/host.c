@@ -148,7 +148,12 @@ static void answer_state(struct host *h, const struct net_event *ev)
 	const struct request *r = ev->request;
 	const struct blank *b = &h->disk.state;
 	char *peer_address = peer_address_of(h, r->init_cell.address);
-	char *misfit = net_certificate_misfit(h->net, r->init_cell.replica, peer_address);
+	const struct replica_id certified = r->init_cell.prefers_certified_id
+						    ? net_certified_replica(h->net)
+						    : (struct replica_id){0};
+	char *misfit = net_certificate_misfit(h->net,
+					      certified.n != 0 ? certified : r->init_cell.replica,
+					      peer_address);
 	struct wire_planned_member room[MEMBERS_MAX];
 	struct reply out = blank_reply(b, room);
 
@@ -158,6 +163,7 @@ static void answer_state(struct host *h, const struct net_event *ev)
 	out.init_cell.peer_address = bytes_of_text(peer_address);
 	out.init_cell.now_unix_ms = clock_wall_unix_ms();
 	out.init_cell.can_restore = true;
+	out.init_cell.certified = certified;
 	out.init_cell.will_join = h->config->join != NULL;
 	out.init_cell.received_bytes = h->upload.received_bytes;
 	if (r->init_cell.step == WIRE_INIT_ASK)

@@ -134,7 +134,7 @@ enum error restore_staged(const struct blank_disk *d, const struct store_identit
 		free(why);
 		return e;
 	}
-	*ret_trouble = successor_begin(c, identity, p->tokens_above);
+	*ret_trouble = successor_begin(c, identity, p->tokens_above, p->lock_wait_ms);
 	e = *ret_trouble != NULL ? ERROR_INVALID_ARGUMENT
 				 : staging_genesis(d->directory, identity, c, ret_trouble);
 	cell_free(c);

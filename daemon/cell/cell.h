@@ -72,6 +72,7 @@
 #define CELL_FORMAT 9
 #define CELL_FORMAT_DELAY_MARKS 9  /* cell_meta.delay_marks */
 #define CELL_FORMAT_ABSENCE 9      /* lock_waiter.is_absent */
+#define CELL_FORMAT_RESTORE_WAIT 9 /* cell_meta.restore_wait */
 #define CELL_FORMAT_HISTORY_KEPT 9 /* a lower derived capacity does not trim the history */
 #define CELL_FORMAT_OPEN_LOCK 8    /* NODE_CREATE may acquire, and CLOSE may delete */
 #define CELL_FORMAT_PARTS 8        /* change.part, and entry.ends_guests_atomically */
@@ -704,6 +705,12 @@ struct delay_mark {
 	int64_t clock_ms;
 };
 
+/* The time in which a restored cell grants no lock; see restore_wait.c. */
+struct restore_wait {
+	int64_t until_ms;    /* on the claim clock; 0: the cell does not wait */
+	uint64_t open_below; /* After that time, locks of lower instances are open already. */
+};
+
 struct cell_meta {
 	uint64_t cell_id_high;
 	uint64_t cell_id_low;
@@ -727,6 +734,7 @@ struct cell_meta {
 	int64_t claim_clock_ms; /* the highest reading that an entry has carried */
 	uint32_t delay_mark_count;
 	struct delay_mark *delay_marks; /* owned, ascending */
+	struct restore_wait restore_wait;
 	/* Revision at which the epoch began; 0: not known. The cell has had each revision since
 	 * then. Before it, some may have been skipped. */
 	struct revision epoch_began;
@@ -816,6 +824,10 @@ void cell_free(struct cell *c);
  * go on from their values, or from the given ones where those are larger. */
 void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 			   struct revision revision, struct epoch epoch);
+/* Bars all locks of a successor for that time, which may be 0. An older format does not wait. */
+void cell_restore_wait_begin(struct cell *c, int64_t wait_ms);
+/* Returns whether that wait bars the lock of the node; NULL: of a node that does not exist yet. */
+bool cell_restore_wait_bars(const struct cell *c, const struct node *n);
 
 /* Revisions and epochs that are reserved for each second of a cell's life: far more than it can
  * use. So a cell whose numbers begin at the Unix time in seconds times these is above every cell

@@ -157,6 +157,10 @@ struct digest digest_of_meta(const struct cell_meta *m)
 		put_u64(&i, (uint64_t)m->claim_clock_ms);
 	if (m->delay_mark_count > 0)
 		put_u64(&i, delay_marks_checksum(m));
+	if (m->restore_wait.until_ms != 0) {
+		put_u64(&i, (uint64_t)m->restore_wait.until_ms);
+		put_u64(&i, m->restore_wait.open_below);
+	}
 	return image_hash(&i);
 }
 

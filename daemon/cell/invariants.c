@@ -60,7 +60,8 @@ static const char *check_waiters(const struct cell *c, const struct lock *l)
 	}
 	if (absent_count != l->absent_count)
 		return "C3: the count of absent waiters is wrong";
-	if (lock_next_grant(l) < l->waiter_count && !cell_has_unfinished(c))
+	if (lock_next_grant(l) < l->waiter_count && !cell_has_unfinished(c) &&
+	    !cell_restore_wait_bars(c, cell_node(c, l->instance)))
 		return "C3: somebody waits for a lock that it could have";
 	return NULL;
 }

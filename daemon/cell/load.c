@@ -5,6 +5,7 @@
  *
  * What is derived (children, lock users, keepers, reapable nodes, hashes) is computed again.
  */
+#include "cell/claims/claims.h"
 #include "cell/claims/claims_internal.h"
 #include "cell/history.h"
 #include "cell/locks.h"
@@ -33,7 +34,8 @@ static enum error load_meta(struct cell *c, const struct cell_meta *m)
 	    m->revision.n > REVISION_MAX || m->epoch_began.n > m->revision.n ||
 	    m->first_revision.n > m->revision.n || !cache_terms_are_sound(&m->cache) ||
 	    !history_meta_is_sound(m) || !space_meta_is_sound(&m->space) ||
-	    !delay_marks_are_sound(m))
+	    !delay_marks_are_sound(m) || m->restore_wait.until_ms < 0 ||
+	    m->restore_wait.until_ms > CLAIM_CLOCK_MAX_MS)
 		return ERROR_STORAGE_CORRUPT;
 	c->meta = *m;
 	space_meta_own(&c->meta.space);
@@ -346,7 +348,7 @@ static const char *link_lock(struct cell *c, struct lock_entry *l)
 	node_set_lock(n, lock);
 	used_lock_update(c, n);
 	node_update_reapable(c, n);
-	unfinished_set(c, UNFINISHED_LOCK, lock->instance, lock_has_grants_left(n));
+	unfinished_set(c, UNFINISHED_LOCK, lock->instance, lock_has_grants_left(c, n));
 	for (uint32_t i = 0; i < lock->holder_count; i++) {
 		struct lock_user *user = link_lock_user(c, lock->holders[i].session, n,
 							lock->holders[i].handle);

@@ -343,6 +343,14 @@ bool lock_admits(const struct lock *l, enum lock_mode mode)
 					l->holder_count < CELL_HOLDERS_MAX);
 }
 
+bool lock_must_wait(const struct cell *c, const struct node *n, enum lock_mode mode)
+{
+	if (cell_restore_wait_bars(c, n))
+		return true;
+	return n->lock != NULL &&
+	       (lock_has_present_waiters(n->lock) || !lock_admits(n->lock, mode));
+}
+
 /* Makes a holder of a lock user that is new, or that waited until now. */
 static const struct lock_holder *hold(struct cell *c, struct node_entry *n, struct lock_user *user,
 				      enum lock_mode mode, int64_t lock_delay_ns,
@@ -618,17 +626,18 @@ uint32_t lock_next_grant(const struct lock *l)
 	return lock_admits(l, l->waiters[at].mode) ? at : l->waiter_count;
 }
 
-bool lock_has_grants_left(const struct node_entry *n)
+bool lock_has_grants_left(const struct cell *c, const struct node_entry *n)
 {
 	const struct lock *l = n->node.lock;
 
-	return l != NULL && !n->node.deleted && lock_next_grant(l) < l->waiter_count;
+	return l != NULL && !n->node.deleted && lock_next_grant(l) < l->waiter_count &&
+	       !cell_restore_wait_bars(c, &n->node);
 }
 
 void lock_settle(struct cell *c, struct node_entry *n)
 {
 	struct lock_entry *l = lock_of(n);
-	bool has_grants_left = lock_has_grants_left(n);
+	bool has_grants_left = lock_has_grants_left(c, n);
 
 	while (has_grants_left) {
 		const uint32_t at = lock_next_grant(&l->lock);
@@ -638,7 +647,7 @@ void lock_settle(struct cell *c, struct node_entry *n)
 			lock_drop_waiter(c, n, at, ERROR_SESSION_EXPIRED);
 		else
 			grant_waiter(c, n, at);
-		has_grants_left = lock_has_grants_left(n);
+		has_grants_left = lock_has_grants_left(c, n);
 		c->steps_left -= moving_steps(at);
 		if (--c->steps_left <= 0)
 			break;

@@ -88,15 +88,17 @@ enum error lock_acquire(struct cell *c, const struct entry *e, struct result *r)
 		result_set_lock_user(r, n->node.lock, user);
 		return ERROR_ALREADY_HELD;
 	}
-	l = lock_ensure(c, n);
-	if (!lock_has_present_waiters(&l->lock) && lock_admits(&l->lock, mode)) {
-		result_set_grant(r, &l->lock, lock_grant(c, n, &request));
-	} else if (e->acquire.try_only) {
+	if (e->acquire.try_only && lock_must_wait(c, &n->node, mode))
 		return ERROR_BUSY;
+	l = lock_ensure(c, n);
+	if (!lock_must_wait(c, &n->node, mode)) {
+		result_set_grant(r, &l->lock, lock_grant(c, n, &request));
 	} else if (l->lock.waiter_count >= CELL_WAITERS_MAX) {
 		return ERROR_RESOURCE_EXHAUSTED;
 	} else {
-		const enum error refusal = deadlock_refusal(c, e);
+		/* Only the wait after a restore bars a lock that nobody uses. */
+		const enum error refusal = lock_is_in_use(&l->lock) ? deadlock_refusal(c, e)
+								    : ERROR_OK;
 
 		if (refusal != ERROR_OK)
 			return refusal;

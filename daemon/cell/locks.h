@@ -60,6 +60,8 @@ void lock_entry_free(struct lock_entry *l);
 
 /* Returns whether a request for that mode could be granted now, if the queue were empty. */
 bool lock_admits(const struct lock *l, enum lock_mode mode);
+/* Returns whether a new request for the lock of the node cannot be granted now. */
+bool lock_must_wait(const struct cell *c, const struct node *n, enum lock_mode mode);
 static inline bool lock_delayed(const struct lock *l)
 {
 	return l->delay_ns > 0;
@@ -113,7 +115,9 @@ void lock_end_delay(struct cell *c, struct node_entry *n);
 /* Returns the position of the waiter that could have the lock now, or else `waiter_count`. */
 uint32_t lock_next_grant(const struct lock *l);
 /* Returns whether there is such a waiter for the lock of the node. */
-bool lock_has_grants_left(const struct node_entry *n);
+bool lock_has_grants_left(const struct cell *c, const struct node_entry *n);
+/* Opens some locks of a restored cell whose wait is over. */
+void restore_wait_continue(struct cell *c);
 /* Grants the lock to waiters that can have it, until the batch is over, and to one in any case.
  * Updates digest, dirty row and indexes. Must end every change of a lock. */
 void lock_settle(struct cell *c, struct node_entry *n);

@@ -201,8 +201,7 @@ static enum error do_acquire(struct multi *m, const struct multi_op *op, struct 
 		return ERROR_MALFORMED;
 	if (lock_user_find(m->c, m->e->session, n->node.instance, op->handle) != NULL)
 		return ERROR_ALREADY_HELD;
-	if (n->node.lock != NULL &&
-	    (lock_has_present_waiters(n->node.lock) || !lock_admits(n->node.lock, op->mode)))
+	if (lock_must_wait(m->c, &n->node, op->mode))
 		return ERROR_BUSY;
 	step->lock_was_compact = lock_is_compact(&n->node);
 	step->lock_made = n->node.lock == NULL;

@@ -213,6 +213,9 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 	if (parent->node.znode != NULL ||
 	    (plan.kind == NODE_ZNODE && (plan.ephemeral || parent->node.ephemeral)))
 		return ERROR_WRONG_KIND;
+	if (e->node_create.acquires && e->node_create.acquire.try_only &&
+	    cell_restore_wait_bars(c, NULL))
+		return ERROR_BUSY;
 	if (admit_new_node(c, e, parent, &plan) != ERROR_OK)
 		return ERROR_STORAGE_FULL;
 
@@ -222,7 +225,7 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 	result_set_node(r, n);
 	r->created = true;
 	if (e->node_create.acquires)
-		CHECK(acquire_on_open(c, e, n, r) == ERROR_OK); /* a new lock is free */
+		CHECK(acquire_on_open(c, e, n, r) == ERROR_OK); /* it holds or waits */
 	return ERROR_OK;
 }
 

@@ -6,7 +6,7 @@
  *
  * All sessions are lost. Their locks are free after their lock-delay, since a holder of the earlier
  * cell may not know yet that it is gone. Ephemeral nodes are deleted, those in lock-delay later, by
- * the new cell's master.
+ * the new cell's master. restore_wait.c covers the locks that were acquired after the backup.
  *
  * Claims keep their holds and the claim clock continues, because their holders would not notice a
  * loss. Waiting claims end: a grant during the restore would reuse a token of the earlier cell.

@@ -100,7 +100,7 @@ const char *unfinished_check(const struct cell *c)
 		unlisted += s->session.ended;
 	}
 	for (n = node_from(c, 0); n != NULL; n = node_next(n)) {
-		const bool has_grants_left = lock_has_grants_left(n);
+		const bool has_grants_left = lock_has_grants_left(c, n);
 
 		if (n->node.deleted != (find(c, UNFINISHED_NODE, n->node.instance) != NULL) ||
 		    has_grants_left != (find(c, UNFINISHED_LOCK, n->node.instance) != NULL))

@@ -59,6 +59,8 @@ static const struct field meta_rows[] = {
 	MESSAGES(MetaRow, delay_marks, meta_wire, meta.delay_marks, meta.delay_mark_count,
 		 &delay_mark_fields, CELL_DELAY_MARKS_MAX),
 	U64(MetaRow, history_kept_bytes, meta_wire, meta.space.history_kept_bytes),
+	I64(MetaRow, restore_wait_until_ms, meta_wire, meta.restore_wait.until_ms),
+	U64(MetaRow, restore_wait_open_below, meta_wire, meta.restore_wait.open_below),
 };
 
 static const struct field keeper_rows[] = {

@@ -25,9 +25,16 @@
 #include "base/utf8.h"
 #include "replica/common/clock_watch.h"
 #include "commands/commands.h"
+#include "master/master.h"
+#include "wire/cell_plan.h"
 #include "wire/path.h"
 
 #define PROGRAM "chubbyd restore"
+
+_Static_assert(CELL_PLAN_LOCK_WAIT_DEFAULT_MS ==
+		       (MASTER_LEASE_DEFAULT_NS + CELL_LOCK_DELAY_DEFAULT_NS) / NS_PER_MS,
+	       "a restored cell waits for the default lease and lock-delay");
+_Static_assert(CELL_PLAN_FORMAT_LOCK_WAIT == CELL_FORMAT_RESTORE_WAIT, "they name one format");
 
 static const char restore_text[] =
 	"usage: chubbyd restore FILE --replica ID=CLIENT,PEER[,WEB] ... --out DIR\n"
@@ -43,6 +50,8 @@ static const char restore_text[] =
 	"  --out DIR              output directory, created if necessary\n"
 	"  --cell NAME            rename the cell (default: keep the name)\n"
 	"  --above N              ensure that new fencing tokens are greater than N\n"
+	"  --lock-wait TIME       grant no locks for this time, so that holders of the old cell\n"
+	"                         can stop (0 to 24h; default: 27s)\n"
 	"  --from-replica DIR     restore from the data directory of a stopped replica\n"
 	"  --others-are-gone      confirm that the disks of all other replicas are destroyed or\n"
 	"                         wiped; restarting a majority of them would cause split brain\n"
@@ -52,6 +61,7 @@ struct restore_options {
 	const char *file, *from_replica, *out, *cell_name;
 	bool others_are_gone, without_log;
 	uint64_t above;
+	int64_t lock_wait_ms;
 	uint32_t count;
 	struct store_member members[MEMBERS_MAX];
 };
@@ -165,11 +175,15 @@ static char *restore(const struct restore_options *w, struct cell *c)
 	init_identity(w->cell_name != NULL ? w->cell_name : name, w->count, w->members, &identity);
 	free(name);
 	if (trouble == NULL)
-		trouble = successor_begin(c, &identity, w->above);
+		trouble = successor_begin(c, &identity, w->above, w->lock_wait_ms);
 	if (trouble == NULL)
 		trouble = make_all(w->out, &identity, c);
 	if (trouble == NULL)
 		tell(w->out, &identity, c);
+	if (trouble == NULL && w->lock_wait_ms > 0)
+		printf("the cell grants no locks in its first %g s, so that earlier holders "
+		       "can stop\n",
+		       (double)w->lock_wait_ms / 1000);
 	return trouble;
 }
 
@@ -212,6 +226,11 @@ static int take_option(struct restore_options *w, int c, char **argv, const stru
 		return init_member_add(PROGRAM, optarg, w->members, &w->count);
 	case 'a':
 		return take_number(optarg, &w->above);
+	case 'w':
+		if (!duration_parse(optarg, &w->lock_wait_ms) ||
+		    w->lock_wait_ms > CELL_PLAN_LOCK_WAIT_MAX_MS)
+			return wrong("--lock-wait wants a time from 0 to 24h, such as 90s");
+		return 0;
 	case 'o':
 		w->out = optarg;
 		return 0;
@@ -242,6 +261,7 @@ static int read_options(int argc, char **argv, struct restore_options *w)
 		{"out", required_argument, NULL, 'o'},
 		{"cell", required_argument, NULL, 'c'},
 		{"above", required_argument, NULL, 'a'},
+		{"lock-wait", required_argument, NULL, 'w'},
 		{"from-replica", required_argument, NULL, 'f'},
 		{"others-are-gone", no_argument, NULL, 'g'},
 		{"without-log", no_argument, NULL, 'l'},
@@ -267,7 +287,7 @@ static int read_options(int argc, char **argv, struct restore_options *w)
 
 int command_restore(int argc, char **argv)
 {
-	struct restore_options w = {0};
+	struct restore_options w = {.lock_wait_ms = CELL_PLAN_LOCK_WAIT_DEFAULT_MS};
 	int status = read_options(argc, argv, &w);
 	struct cell *c = NULL;
 	char *trouble;

@@ -157,6 +157,11 @@ static void epoch_applied(struct engine *e, struct engine_time at, const struct 
 	e->member_call.check_at_ns = at.now_ns;
 	if (e->master != NULL)
 		master_begin(e->master, &moment);
+	if (e->master != NULL && master_restore_wait_ns(e->master) > 0)
+		engine_note(e, ENGINE_WARNING,
+			    "the cell was restored, and grants no locks for another %lld s",
+			    (long long)((master_restore_wait_ns(e->master) + NS_PER_S - 1) /
+					NS_PER_S));
 }
 
 /* Checks a digest in the log. It is that of the master's state then, which may be the wrong one.

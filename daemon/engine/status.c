@@ -167,6 +167,7 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 	out->status.znode_count = cell_znode_count(e->cell);
 	out->status.guest_count = cell_guest_count(e->cell);
 	out->status.claim_count = cell_claim_count(e->cell);
+	out->status.restore_wait_ns = e->master != NULL ? master_restore_wait_ns(e->master) : 0;
 	out->status.usage_bytes = space.usage_bytes;
 	out->status.capacity_bytes = space.capacity_bytes;
 	out->status.capacity_overridden = space.is_overridden;

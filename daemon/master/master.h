@@ -431,6 +431,8 @@ void master_counters(const struct master *m, struct master_counters *ret_counter
 /* Returns the claim clock as of the latest event, or the logged reading if this replica does not
  * serve. A claim's remaining time is its deadline minus this value. */
 int64_t master_claim_clock_ms(const struct master *m);
+/* Returns how much longer a restored cell grants no locks; 0: it does not wait. */
+int64_t master_restore_wait_ns(const struct master *m);
 
 /* Returns the number of the sessions that have sent this master a Renew. */
 uint32_t master_gateway_count(const struct master *m);

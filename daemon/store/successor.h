@@ -16,6 +16,8 @@ struct store_identity;
 
 /* Checks that successor_begin() would succeed for a cell created at this time. */
 char *successor_check(const struct cell *c, int64_t created_unix_ms, uint64_t above);
-char *successor_begin(struct cell *c, const struct store_identity *identity, uint64_t above);
+/* The new cell grants no locks for `lock_wait_ms`. */
+char *successor_begin(struct cell *c, const struct store_identity *identity, uint64_t above,
+		      int64_t lock_wait_ms);
 
 #endif

@@ -237,6 +237,16 @@ char *tls_ports_age_notice(struct tls_ports *p)
 	return notice;
 }
 
+struct replica_id tls_ports_own_replica(struct tls_ports *p)
+{
+	struct credentials *peers = tls_port_credentials(p, TLS_PEERS);
+	const struct replica_id own = peers != NULL ? verify_own_replica(peers)
+						    : (struct replica_id){0};
+
+	credentials_unref(peers);
+	return own;
+}
+
 char *tls_ports_peer_notice(struct tls_ports *p, struct replica_id self, const char *peers_at)
 {
 	struct credentials *peers = tls_port_credentials(p, TLS_PEERS);

@@ -80,6 +80,8 @@ char *tls_ports_notice(struct tls_ports *p, struct replica_id self, const char *
 		       const char *peers_at);
 /* Does the same, but only says why the other replicas would refuse this one. */
 char *tls_ports_peer_notice(struct tls_ports *p, struct replica_id self, const char *peers_at);
+/* Returns the replica that the certificate of the peers' port names; 0: it names none. */
+struct replica_id tls_ports_own_replica(struct tls_ports *p);
 /* Writes all such things to the log: others would refuse this replica, and their logs are
  * elsewhere. */
 void tls_ports_review(struct tls_ports *p, struct replica_id self, struct bytes cell,

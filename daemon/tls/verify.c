@@ -255,6 +255,19 @@ bool verify_own_host(const struct credentials *c, const char *host)
 	return is_host(c->own, host);
 }
 
+struct replica_id verify_own_replica(const struct credentials *c)
+{
+	GENERAL_NAMES *names = names_of(c->own);
+	struct replica_id own = {0};
+	struct bytes before;
+	uint64_t named;
+
+	if (replica_of(names, &named, &before) && named <= REPLICA_ID_MAX)
+		own.n = (uint32_t)named;
+	GENERAL_NAMES_free(names);
+	return own;
+}
+
 char *verify_own_as_peer(const struct credentials *c, int64_t now_unix_s, struct replica_id self,
 			 const char *host)
 {

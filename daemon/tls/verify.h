@@ -31,6 +31,8 @@ char *verify_canary(const struct credentials *c, int64_t now_unix_s, const char 
 
 /* Whether the own certificate is for servers at that host. */
 bool verify_own_host(const struct credentials *c, const char *host);
+/* Returns the replica that the own certificate names; 0: it names none. */
+struct replica_id verify_own_replica(const struct credentials *c);
 /* Returns NULL, or a sentence, which the caller frees, that other replicas would refuse this one
  * with. */
 char *verify_own_as_peer(const struct credentials *c, int64_t now_unix_s, struct replica_id self,

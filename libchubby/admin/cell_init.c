@@ -132,6 +132,12 @@ static bool refuses_pair(struct cell_init *c, uint32_t k, uint32_t i)
 {
 	const struct cell_init_replica *a = &c->replicas[k], *b = &c->replicas[i];
 
+	if (replica_equal(a->as.replica, b->as.replica))
+		return refuse(
+			c, CELL_INIT_DISAGREE, i,
+			"%s and %s would both be replica %u: give each a certificate with its "
+			"own number",
+			a->name, b->name, a->as.replica.n);
 	if (a->format != b->format)
 		return refuse(c, CELL_INIT_DISAGREE, i,
 			      "%s and %s write different formats: install one version on all",
@@ -217,6 +223,18 @@ static bool restore_prepare(struct cell_init *c)
 		c->replicas[0].name, c->replicas[0].cell);
 }
 
+/* Lists the members in the order of their numbers, which are distinct. */
+static void plan_list_members(struct cell_init *c)
+{
+	for (uint32_t i = 0; i < c->count; i++) {
+		uint32_t rank = 0;
+
+		for (uint32_t k = 0; k < c->count; k++)
+			rank += c->replicas[k].as.replica.n < c->replicas[i].as.replica.n;
+		c->plan.members[rank] = c->replicas[i].as;
+	}
+}
+
 /* Makes a new plan for replicas that are all blank. False: it has refused. */
 static bool plan_draw(struct cell_init *c)
 {
@@ -232,10 +250,11 @@ static bool plan_draw(struct cell_init *c)
 				       r->name, r->cell);
 		if (r->misfit[0] != '\0')
 			return !refuse(
-				c, CELL_INIT_DISAGREE, i,
-				"%s cannot be replica %u: %s. Name the replicas in the order "
-				"of their numbers",
-				r->name, i + 1, r->misfit);
+				c, CELL_INIT_DISAGREE, i, "%s cannot be replica %u: %s%s", r->name,
+				r->as.replica.n, r->misfit,
+				r->is_certified
+					? ""
+					: ". Name the replicas in the order of their numbers");
 		for (uint32_t k = 0; k < i; k++) {
 			if (refuses_pair(c, k, i))
 				return false;
@@ -252,14 +271,14 @@ static bool plan_draw(struct cell_init *c)
 	c->plan = (struct cell_plan){.created_unix_ms = c->now_unix_ms + ahead_ms,
 				     .backup_digest = c->source.digest,
 				     .tokens_above = c->source.tokens_above,
+				     .lock_wait_ms = c->source.lock_wait_ms,
 				     .format = c->replicas[0].format,
 				     .member_count = c->count};
 	memcpy(c->plan.cell_id, c->random, sizeof(c->plan.cell_id));
 	if (is_restore(c))
 		id_mark(&c->source, c->plan.cell_id);
 	memcpy(c->plan.handle_key, c->random + sizeof(c->plan.cell_id), sizeof(c->plan.handle_key));
-	for (uint32_t i = 0; i < c->count; i++)
-		c->plan.members[i] = c->replicas[i].as;
+	plan_list_members(c);
 	return true;
 }
 
@@ -441,6 +460,7 @@ bool cell_init_next(struct cell_init *c, uint32_t *ret_position, struct request 
 	r.init_cell.step = c->step;
 	r.init_cell.source = c->source.kind;
 	r.init_cell.replica.n = *ret_position + 1;
+	r.init_cell.prefers_certified_id = is_restore(c);
 	r.init_cell.address = bytes_of_text(c->replicas[*ret_position].name);
 	if (c->step != WIRE_INIT_ASK)
 		r.init_cell.plan = cell_plan_view(&c->plan, c->room);
@@ -458,7 +478,8 @@ static void text_copy(char *to, size_t room, struct bytes from)
 static bool answer_read(struct cell_init *c, uint32_t position, const struct reply *r)
 {
 	struct cell_init_replica *to = &c->replicas[position];
-	const struct wire_planned_member as = {{position + 1},
+	const uint32_t certified = r->init_cell.certified.n;
+	const struct wire_planned_member as = {{certified != 0 ? certified : position + 1},
 					       r->init_cell.incarnation,
 					       r->init_cell.address,
 					       r->init_cell.peer_address};
@@ -476,6 +497,7 @@ static bool answer_read(struct cell_init *c, uint32_t position, const struct rep
 		return false;
 	to->ahead_ms = r->init_cell.now_unix_ms - c->now_unix_ms;
 	to->format = r->init_cell.format;
+	to->is_certified = certified != 0;
 	to->can_restore = r->init_cell.can_restore;
 	to->will_join = r->init_cell.will_join;
 	to->has_backups = r->init_cell.has_backups;

@@ -54,6 +54,7 @@ struct cell_init_replica {
 	uint32_t format;
 	char misfit[WIRE_TEXT_MAX_BYTES + 1];
 	bool can_restore, will_join, has_backups;
+	bool is_certified; /* its number comes from its certificate */
 	uint64_t staged_digest;
 	struct wire_stored_backup latest;
 };
@@ -63,6 +64,7 @@ struct cell_init_source {
 	enum wire_init_source kind;
 	uint64_t digest; /* For LATEST, this is set when the backup is chosen. */
 	uint64_t tokens_above;
+	int64_t lock_wait_ms; /* A plan that is already reserved keeps its own. */
 };
 
 struct cell_init {
@@ -86,7 +88,7 @@ struct cell_init {
 };
 
 /* Begins a command. `names` are an odd number of addresses, at most MEMBERS_MAX; the first is that
- * of replica 1. */
+ * of replica 1, unless the command restores and the replica's certificate has a number. */
 void cell_init_begin(struct cell_init *c, uint32_t count, const char *const names[],
 		     struct cell_init_source source, const uint8_t random[CELL_INIT_RANDOM_BYTES]);
 /* Returns the next request, which points into `c`, and the position of its replica. Send it until

@@ -100,7 +100,8 @@ STEP step_list(struct attempt *a, struct chubby_handle *directory, struct chubby
 STEP step_list_path(struct attempt *a, const char *path, struct chubby_dir *ret_dir);
 STEP step_multi(struct attempt *a, const struct chubby_op *ops, size_t count);
 STEP step_check(struct attempt *a, const char *sequencer, uint64_t *ret_token);
-/* Opens a node and takes its lock, with the attempt's lock-delay. BUSY: it is not free. */
+/* Opens a node and takes its lock, with the attempt's lock-delay. BUSY: it is not free. Unless
+ * the attempt is a try, it waits for a shared lock, which a restored cell bars for a while. */
 STEP step_lock(struct attempt *a, const char *path, int flags, const char *initial,
 	       enum chubby_mode mode, struct chubby_handle **ret_handle);
 /* Does the same for an exclusive lock with one request, and creates the file if it is missing. It

@@ -164,6 +164,17 @@ static enum chubby_code step_try(struct attempt *a, struct chubby_handle *h, enu
 	return code == CHUBBY_OK ? chubby_acquire_finish(call, &a->error) : code;
 }
 
+static enum chubby_code wait_with(struct attempt *a, struct chubby_handle *h,
+				  const struct chubby_acquire_options *o)
+{
+	struct chubby_call *call;
+	enum chubby_code code = acquire_start(a, h, o, &call);
+
+	if (code == CHUBBY_OK)
+		code = attempt_wait(a, call);
+	return code == CHUBBY_OK ? chubby_acquire_finish(call, &a->error) : code;
+}
+
 /* Tells whether a try failed for a reason that says nothing about the lock. A try gives the master
  * only three seconds; the next open waits for it, or finds that the session is over. */
 static bool is_worth_repeating(const struct attempt *a, enum chubby_code code)
@@ -176,6 +187,7 @@ static bool is_worth_repeating(const struct attempt *a, enum chubby_code code)
 enum chubby_code step_lock(struct attempt *a, const char *path, int flags, const char *initial,
 			   enum chubby_mode mode, struct chubby_handle **ret_handle)
 {
+	const struct chubby_acquire_options o = {.mode = mode, .lock_delay_ms = a->lock_delay_ms};
 	struct chubby_handle *h;
 	enum chubby_code code;
 
@@ -184,6 +196,8 @@ enum chubby_code step_lock(struct attempt *a, const char *path, int flags, const
 		if (code != CHUBBY_OK)
 			return code;
 		code = step_try(a, h, mode);
+		if (code == CHUBBY_BUSY && mode == CHUBBY_SHARED && !a->is_try)
+			code = wait_with(a, h, &o);
 		if (code == CHUBBY_OK)
 			*ret_handle = h;
 		else
@@ -210,13 +224,7 @@ enum chubby_code step_open_locked(struct attempt *a, const char *path,
 
 enum chubby_code wait_lock(struct attempt *a, struct chubby_handle *h, int64_t lock_delay_ms)
 {
-	const struct chubby_acquire_options o = {.lock_delay_ms = lock_delay_ms};
-	struct chubby_call *call;
-	enum chubby_code code = acquire_start(a, h, &o, &call);
-
-	if (code == CHUBBY_OK)
-		code = attempt_wait(a, call);
-	return code == CHUBBY_OK ? chubby_acquire_finish(call, &a->error) : code;
+	return wait_with(a, h, &(struct chubby_acquire_options){.lock_delay_ms = lock_delay_ms});
 }
 
 enum chubby_code step_announce(struct attempt *a, struct chubby_handle *holder, const char *path,

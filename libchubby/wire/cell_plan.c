@@ -36,13 +36,16 @@ bool cell_plan_read(const struct wire_plan *from, struct cell_plan *ret_plan)
 		.created_unix_ms = from->created_unix_ms,
 		.backup_digest = from->backup_digest,
 		.tokens_above = from->tokens_above,
+		.lock_wait_ms = from->has_lock_wait ? from->lock_wait_ms
+						    : CELL_PLAN_LOCK_WAIT_DEFAULT_MS,
 		.format = from->backup_digest != 0 ? from->restore_format : from->format,
 	};
 
 	if (from->cell_id.size != sizeof(p.cell_id) ||
 	    from->handle_key.size != sizeof(p.handle_key) || from->member_count % 2 == 0 ||
 	    from->member_count > MEMBERS_MAX || p.format < CELL_PLAN_FORMAT_FIRST ||
-	    p.created_unix_ms <= 0)
+	    p.created_unix_ms <= 0 || p.lock_wait_ms < 0 ||
+	    p.lock_wait_ms > CELL_PLAN_LOCK_WAIT_MAX_MS)
 		return false;
 	memcpy(p.cell_id, from->cell_id.data, sizeof(p.cell_id));
 	memcpy(p.handle_key, from->handle_key.data, sizeof(p.handle_key));
@@ -82,6 +85,8 @@ struct wire_plan cell_plan_view(const struct cell_plan *p,
 		.restore_format = p->backup_digest != 0 ? p->format : 0,
 		.backup_digest = p->backup_digest,
 		.tokens_above = p->tokens_above,
+		.has_lock_wait = p->backup_digest != 0,
+		.lock_wait_ms = p->backup_digest != 0 ? p->lock_wait_ms : 0,
 		.member_count = p->member_count,
 		.members = room,
 	};

@@ -10,6 +10,11 @@
 /* The format of the first version that makes cells of blank replicas. */
 #define CELL_PLAN_FORMAT_FIRST 6
 #define CELL_PLAN_BACKUP_MAX_BYTES ((uint64_t)256 << 30)
+/* How long a restored cell grants no locks. The default is the default session lease plus the
+ * default lock-delay. Cells of a format before CELL_PLAN_FORMAT_LOCK_WAIT do not wait. */
+#define CELL_PLAN_LOCK_WAIT_DEFAULT_MS 27000
+#define CELL_PLAN_LOCK_WAIT_MAX_MS 86400000
+#define CELL_PLAN_FORMAT_LOCK_WAIT 9
 
 struct planned_member {
 	struct replica_id replica;
@@ -23,6 +28,7 @@ struct cell_plan {
 	int64_t created_unix_ms;
 	uint64_t backup_digest; /* 0: the cell begins empty */
 	uint64_t tokens_above;
+	int64_t lock_wait_ms;
 	uint32_t format;
 	uint32_t member_count;
 	struct planned_member members[MEMBERS_MAX];

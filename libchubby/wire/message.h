@@ -376,6 +376,8 @@ struct wire_plan {
 	const struct wire_planned_member *members;
 	uint32_t restore_format;
 	uint64_t backup_digest, tokens_above;
+	bool has_lock_wait;
+	int64_t lock_wait_ms;
 };
 
 struct wire_stored_backup {
@@ -622,6 +624,7 @@ struct request {
 			struct wire_plan plan;
 			enum wire_init_source source;
 			bool rename;
+			bool prefers_certified_id;
 			uint64_t offset, total_bytes;
 			struct bytes data;
 		} init_cell;
@@ -761,6 +764,7 @@ struct wire_lock_status {
 	uint32_t waiter_count; /* all of them */
 	int64_t lock_delay_ns;
 	int64_t lock_delay_left_ns;
+	int64_t restore_wait_ns;
 	struct bytes next_parties;
 };
 
@@ -935,6 +939,7 @@ struct reply {
 			bool status_page_open;   /* to other machines */
 			struct bytes listens_at; /* for other replicas; empty: not told */
 			uint64_t znode_count, guest_count, claim_count;
+			int64_t restore_wait_ns;
 			uint32_t gateway_count;
 			uint32_t root_count;
 			const struct wire_znode_root *roots;
@@ -1025,6 +1030,7 @@ struct reply {
 			int64_t now_unix_ms;
 			uint32_t format;
 			bool can_restore, will_join, has_backups;
+			struct replica_id certified;
 			struct bytes misfit;
 			struct wire_stored_backup latest;
 			struct bytes backup_warning, data;

@@ -279,6 +279,7 @@ static const struct field lock_status_rows[] = {
 	U32(LockStatus, waiter_count, wire_lock_status, waiter_count),
 	MS_UP(LockStatus, lock_delay_ms, wire_lock_status, lock_delay_ns),
 	MS_UP(LockStatus, lock_delay_left_ms, wire_lock_status, lock_delay_left_ns),
+	MS_UP(LockStatus, restore_wait_ms, wire_lock_status, restore_wait_ns),
 	BYTES(LockStatus, next_parties, wire_lock_status, next_parties, WIRE_CONTENDERS_MARK_BYTES),
 };
 const struct fields wire_lock_status = FIELDS(lock_status_rows);
@@ -328,6 +329,8 @@ static const struct field plan_rows[] = {
 	U32(CellPlan, restore_format, wire_plan, restore_format),
 	FIXED64(CellPlan, backup_digest, wire_plan, backup_digest),
 	U64(CellPlan, tokens_above, wire_plan, tokens_above),
+	BOOL(CellPlan, has_lock_wait, wire_plan, has_lock_wait),
+	I64(CellPlan, lock_wait_ms, wire_plan, lock_wait_ms),
 };
 const struct fields wire_plan = FIELDS(plan_rows);
 

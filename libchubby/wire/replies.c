@@ -259,6 +259,7 @@ static const struct field status_rows[] = {
 	MESSAGES(StatusReply, znode_roots, reply, status.roots, status.root_count, &wire_znode_root,
 		 WIRE_ZNODE_ROOTS_MAX),
 	U64(StatusReply, claim_count, reply, status.claim_count),
+	MS_UP(StatusReply, restore_wait_ms, reply, status.restore_wait_ns),
 	MS_DOWN(StatusReply, current_lease_ms, reply, status.current_lease_ns),
 };
 
@@ -409,6 +410,7 @@ static const struct field init_cell_rows[] = {
 	SHOWN(InitCellReply, misfit, reply, init_cell.misfit, WIRE_TEXT_MAX_BYTES),
 	BOOL(InitCellReply, can_restore, reply, init_cell.can_restore),
 	BOOL(InitCellReply, will_join, reply, init_cell.will_join),
+	U32(InitCellReply, certified_id, reply, init_cell.certified),
 	BOOL(InitCellReply, has_backups, reply, init_cell.has_backups),
 	MESSAGE(InitCellReply, latest, reply, init_cell.latest, &wire_stored_backup),
 	SHOWN(InitCellReply, backup_warning, reply, init_cell.backup_warning, WIRE_TEXT_MAX_BYTES),

@@ -128,6 +128,7 @@ cell_tests = [
   ['catchup',          'cell',    600, 'worker'],
   ['causes',           'cell',    300, 'forks'],
   ['cell_init',        'cell',    300, ''],
+  ['restore_wait',     'cell',    300, ''],
   ['cell_restore',     'cell',    300, ''],
   ['claim_tool',       'cell',    300, 'claim_library'],
   ['http_gateway',     'cell',    300, ''],

@@ -256,11 +256,12 @@ class Cell:
             shutil.rmtree(self.directory(i), ignore_errors=True)
             os.rename(os.path.join(out, str(i)), self.directory(i))
 
-    def restore(self, backup: str) -> str:
+    def restore(self, backup: str, lock_wait: str = "0") -> str:
         """Replaces the cell by a restored one at its addresses. Returns what the command said."""
         self.stop()
         out = tempfile.mkdtemp(dir=self.data)
-        said = subprocess.run([CHUBBYD, "restore", backup, *self.replica_options(), "--out", out],
+        said = subprocess.run([CHUBBYD, "restore", backup, *self.replica_options(), "--out", out,
+                               "--lock-wait", lock_wait],
                               check=True, stdout=subprocess.PIPE, text=True, timeout=600).stdout
         self.take_directories(out)
         self.start()

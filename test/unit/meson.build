@@ -163,6 +163,7 @@ unit_tests = {
     'master_absence': [master_dep, claims_world_dep],
     'master_stamps': [master_dep, claims_world_dep],
     'cell_claims': [cell_dep, fixtures['cell']],
+    'cell_restore_wait': [cell_dep, fixtures['cell']],
   },
   'lines': {
     'master_jobs': [master_dep, lines_world_dep],

@@ -68,12 +68,6 @@ static enum error claim_again(struct cell *c, const struct lock_user *user,
 	return ERROR_OK;
 }
 
-static bool must_wait(const struct node *n, enum lock_mode mode)
-{
-	return n->lock != NULL &&
-	       (lock_has_present_waiters(n->lock) || !lock_admits(n->lock, mode));
-}
-
 /* Returns whether the rights that the master has checked cover this existing node. */
 static bool was_checked(const struct cell *c, const struct node *n,
 			const struct claim_change *change)
@@ -96,11 +90,13 @@ static enum error check_existing_node(const struct cell *c, const struct node *n
 		return ERROR_WRONG_KIND;
 	if (!was_checked(c, n, change))
 		return ERROR_HANDLE_STALE;
-	if (!must_wait(n, change->mode))
+	if (!lock_must_wait(c, n, change->mode))
 		return ERROR_OK;
 	if (change->try_only)
 		return ERROR_BUSY;
-	return n->lock->waiter_count < CELL_WAITERS_MAX ? ERROR_OK : ERROR_RESOURCE_EXHAUSTED;
+	return n->lock == NULL || n->lock->waiter_count < CELL_WAITERS_MAX
+		       ? ERROR_OK
+		       : ERROR_RESOURCE_EXHAUSTED;
 }
 
 /* Finds the parent of a missing node, and adds the node to the entry's demand for space. */
@@ -120,6 +116,8 @@ static enum error plan_node(struct cell *c, const struct claim_change *change,
 		return error;
 	if (parent->node.znode != NULL)
 		return ERROR_WRONG_KIND;
+	if (change->try_only && cell_restore_wait_bars(c, NULL))
+		return ERROR_BUSY;
 	growth.siblings = parent->node.child_count;
 	growth.bytes = CHARGE_NODE_BYTES + (int64_t)change->path.size +
 		       space_acl_charge(parent->node.acl);
@@ -190,7 +188,7 @@ static enum error claim_create(struct cell *c, const struct entry *e, struct nod
 	claim.instance = n->node.instance;
 	request.session = claim_add(c, &model);
 	(void)lock_ensure(c, n);
-	if (must_wait(&n->node, change->mode))
+	if (lock_must_wait(c, &n->node, change->mode))
 		lock_enqueue(c, n, &request);
 	else
 		(void)lock_grant(c, n, &request);
@@ -407,5 +405,7 @@ enum error apply_claim_entry(struct cell *c, const struct entry *e, struct resul
 		skip_abandoned(c, &e->claim, r);
 	else
 		expire(c, &e->claim, r);
+	if (e->kind == ENTRY_CLAIM_CLOCK)
+		restore_wait_continue(c);
 	return ERROR_OK;
 }

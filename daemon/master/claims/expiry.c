@@ -1,7 +1,7 @@
 /*
- * While claims or lock-delays exist, the master logs the claim clock every second, unless requests
- * have done so. The same entry ends overdue claims. The cell selects them when it applies the
- * entry, so an extension that reaches the log first always wins.
+ * While claims or lock-delays exist, or a restored cell waits, the master logs the claim clock
+ * every second, unless requests have done so. The same entry ends overdue claims. The cell selects
+ * them when it applies the entry, so an extension that reaches the log first always wins.
  *
  * Only one such entry is undecided at a time. During a mass expiry the master pauses between
  * batches, so that other requests get most of the replicas' time.
@@ -50,11 +50,15 @@ static int64_t expiry_next(const struct master *m)
 {
 	const struct claim_expiry *x = &m->claims.expiry;
 	const struct cell_meta *meta = cell_meta(m->cell);
+	const int64_t wait_until_ms = meta->restore_wait.until_ms;
 	int64_t due_ms, rest_until_ns = x->rest_until_ns;
 
-	if ((cell_claim_count(m->cell) == 0 && !logs_delays(m)) || x->is_proposed)
+	if ((cell_claim_count(m->cell) == 0 && !logs_delays(m) && wait_until_ms == 0) ||
+	    x->is_proposed)
 		return TIME_NEVER;
 	due_ms = meta->claim_clock_ms + LOG_EVERY_MS;
+	if (wait_until_ms != 0)
+		due_ms = time_earlier(due_ms, wait_until_ms);
 	if (cell_claim_count(m->cell) > 0)
 		due_ms = time_earlier(due_ms, cell_claim_earliest(m->cell)->claim->deadline_ms);
 	if (has_unmarked_delays(m))

@@ -131,6 +131,11 @@ void change_request(struct master *m, struct inbound *in)
 		reply_error(m, in->call, MESSAGE_CHANGE, ERROR_UNAVAILABLE, out_of_order);
 		return;
 	}
+	if (restore_wait_delays_change(m, &e)) {
+		reply_error(m, in->call, MESSAGE_CHANGE, ERROR_UNAVAILABLE,
+			    restore_wait_explain(m));
+		return;
+	}
 	paths_fit_format(m, &e);
 	c = propose_for(m, in, &e);
 	if (c == NULL)

@@ -153,6 +153,10 @@ static bool serve_first(struct master *m, const struct moment *at, struct line_w
 	struct job_id node;
 	struct offer *o;
 
+	if (master_restore_wait_ns(m) > 0) {
+		(void)answer(m, w, NULL); /* Only tries are served in that time. */
+		return true;
+	}
 	if (!(l->kind == LINE_OF_SLOTS ? slots_find(m->cell, l, s, &node)
 				       : jobs_find(m->cell, l, s, &node))) {
 		if (s->is_unfinished || !w->is_try)
@@ -178,8 +182,13 @@ static bool still_fits(const struct master *m, const struct line *l)
 	       (l->kind == LINE_OF_JOBS || slots_fit(m->cell, l->path, 0));
 }
 
+/* A restored cell also makes no offers while it grants no locks. */
 static int64_t gathered_at(const struct master *m)
 {
+	const int64_t left_ns = master_restore_wait_ns(m);
+
+	if (left_ns > 0)
+		return m->session_now_ns + time_later(left_ns, LINE_GATHER_NS);
 	return m->takeover.began_ns + LINE_GATHER_NS;
 }
 

@@ -76,4 +76,11 @@ void lock_delay_end_applied(struct lock_delays *d);
 int64_t lock_delays_next(const struct lock_delays *d);
 void lock_delays_stop(struct lock_delays *d);
 
+/* ---- restore_wait.c: a restored cell grants no locks for a while */
+/* Returns the explanation for a client; NULL: the cell does not wait. */
+const char *restore_wait_explain(struct master *m);
+/* Returns whether an ENTRY_CHANGE must be sent again later. ZooKeeper's clients build their locks
+ * from ephemeral nodes, and the cell cannot tell those from other ephemeral nodes. */
+bool restore_wait_delays_change(const struct master *m, const struct entry *e);
+
 #endif

@@ -22,6 +22,7 @@ static struct wire_lock_status lock_head(struct master *m, const struct node *n)
 		.waiter_count = n->lock->waiter_count,
 		.lock_delay_ns = n->lock->delay_ns,
 		.lock_delay_left_ns = lock_delay_left_ns(m, n),
+		.restore_wait_ns = master_restore_wait_ns(m),
 	};
 }
 

@@ -152,6 +152,8 @@ const char *acquire_refusal(struct master *m, const struct open_call *c, enum er
 {
 	if (error == ERROR_DEADLOCK || error == ERROR_TOO_LARGE)
 		return explain_deadlock(m, c, error);
+	if (error == ERROR_BUSY && master_restore_wait_ns(m) > 0)
+		return restore_wait_explain(m);
 	if (error == ERROR_BUSY)
 		return explain_busy(m, cell_node(m->cell, c->instance));
 	return error == ERROR_WRONG_KIND ? only_gateways : NULL;
@@ -247,6 +249,13 @@ void wait_timeout(struct master *m, struct open_call *c)
 static const char queue_left[] =
 	"the wait_ms of the acquire ran out: it is in the queue no more; acquire again";
 
+static struct bytes explain_timeout(struct master *m)
+{
+	const char *why = restore_wait_explain(m);
+
+	return bytes_of_text(why != NULL ? why : queue_left);
+}
+
 static void wait_answer(struct master *m, struct call_id call, const struct wire_grant *grant,
 			enum error error)
 {
@@ -255,7 +264,7 @@ static void wait_answer(struct master *m, struct call_id call, const struct wire
 	if (error == ERROR_RESOURCE_EXHAUSTED)
 		out.retry_after_ns = RETRY_AFTER_NS;
 	if (error == ERROR_DEADLINE_EXCEEDED)
-		out.message = bytes_of_text(queue_left);
+		out.message = explain_timeout(m);
 	if (grant != NULL)
 		out.wait.grant = *grant;
 	reply_with(m, call, false, &out);
@@ -303,7 +312,7 @@ static void ticket_news(struct master *m, const struct effect *e, const struct w
 	struct reply push = {.kind = MESSAGE_WAIT_ENDED, .error = error};
 
 	if (error == ERROR_DEADLINE_EXCEEDED)
-		push.message = bytes_of_text(queue_left);
+		push.message = explain_timeout(m);
 	waits_answer(m, e, grant, error);
 	CHECK(l != NULL);
 	push.wait_ended.ticket = e->ticket.n;

@@ -365,7 +365,8 @@ void multi_applied(struct master *m, const struct moment *at, const struct open_
 		reply_error(m, c->call, MESSAGE_MULTI, r->error, NULL);
 		return;
 	default:
-		refuse(m, c->call, (uint32_t)r->generation, r->error, NULL);
+		refuse(m, c->call, (uint32_t)r->generation, r->error,
+		       r->error == ERROR_BUSY ? restore_wait_explain(m) : NULL);
 		return;
 	}
 	grants = output_alloc(m, c->multi.acquire_count * sizeof(*grants));

@@ -20,6 +20,11 @@ void net_certificates_review(const struct net *n, struct bytes cell, const char 
 	tls_ports_review(n->tls, n->peers->self.replica, cell, clients_at, peers_at);
 }
 
+struct replica_id net_certified_replica(const struct net *n)
+{
+	return tls_ports_own_replica(n->tls);
+}
+
 char *net_certificate_misfit(const struct net *n, struct replica_id self, const char *peers_at)
 {
 	return tls_ports_peer_notice(n->tls, self, peers_at);

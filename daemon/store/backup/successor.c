@@ -71,7 +71,8 @@ char *successor_check(const struct cell *c, int64_t created_unix_ms, uint64_t ab
 	return find_start(cell_meta(c), above, created_unix_ms, &start);
 }
 
-char *successor_begin(struct cell *c, const struct store_identity *identity, uint64_t above)
+char *successor_begin(struct cell *c, const struct store_identity *identity, uint64_t above,
+		      int64_t lock_wait_ms)
 {
 	struct cell_genesis genesis = {
 		.cell_id_high = identity->cell_id_high,
@@ -87,5 +88,6 @@ char *successor_begin(struct cell *c, const struct store_identity *identity, uin
 		return trouble;
 	memcpy(genesis.handle_key, identity->handle_key, sizeof(genesis.handle_key));
 	cell_become_successor(c, &genesis, start.revision, start.epoch);
+	cell_restore_wait_begin(c, lock_wait_ms);
 	return NULL;
 }

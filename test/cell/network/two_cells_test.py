@@ -94,8 +94,8 @@ def forgotten_by_a_restore():
     with machines() as c:
         backup, restored = (os.path.join(c.data, name) for name in ("backup", "restored"))
         c.chubby("backup", backup)
-        subprocess.run([cells.CHUBBYD, "restore", backup, "--out", restored, *c.replica_options()],
-                       check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([cells.CHUBBYD, "restore", backup, "--out", restored, *c.replica_options(),
+                        "--lock-wait", "0"], check=True, stdout=subprocess.DEVNULL)
         c.kill(1, 2)
         c.take_directories(restored, 1, 2)
         c.start(1, 2)

@@ -36,7 +36,7 @@ class RestoredCell(BlankCell):
             self.start(i, options=["--new-cell", name, "--backup-directory", self.path(f"b{i}")])
 
     def restoring(self, source, *more):
-        return [*self.command(), "--from-backup", str(source), *more]
+        return [*self.command(), "--from-backup", str(source), "--lock-wait", "0", *more]
 
     def check(self, value, token):
         self.settle()
@@ -76,7 +76,8 @@ def from_file():
 
         first = subprocess.Popen([cells.CHUBBY, *c.restoring(good)], env=c.env,
                                  stdout=subprocess.PIPE)
-        second = subprocess.run([cells.CHUBBY, "cell", "init", "--json", "--from-backup", "-"],
+        second = subprocess.run([cells.CHUBBY, "cell", "init", "--json", "--from-backup", "-",
+                                 "--lock-wait", "0"],
                                 env=c.env, input=good.read_bytes(), stdout=subprocess.PIPE,
                                 timeout=90, check=True)
         said = json.loads(first.communicate(timeout=90)[0])
@@ -171,3 +172,25 @@ def from_survivor():
         c.start_blank(1)
         c.chubby(*c.restoring(c.path("survivor")))
         c.check("good", token)
+
+
+@case
+def certified_ids():
+    """a restore takes the replica IDs from the certificates, and locks wait by default"""
+    with RestoredCell(tls=True) as c:
+        c.begin()
+        good = c.back_up("good")
+        c.lose_disk(1, 2, 3)
+        c.certify_replica(4)
+        shutil.copytree(c.tls_of(4), c.tls_of(5))
+        c.start_blank(1, 3, 4, 5)
+        c.refuses(1, "both be replica 4", *c.command(1, 4, 5), "--from-backup", str(good))
+        c.stop(5)
+        c.refuses(64, "requires --from-backup", *c.command(1, 3, 4), "--lock-wait", "0")
+        c.refuses(64, "24h", *c.restoring(good, "--lock-wait", "25h"))
+        said = c.chubby(*c.command(4, 1, 3), "--from-backup", str(good)).stderr
+        assert "no locks in its first 27 s" in said, said
+        c.refuses(75, "was restored", "lock", "--try", "/ls/local/job", "--", "true")
+        assert {m["replica"]: m["address"] for m in c.members()} == {
+            i: c.clients_at(i) for i in (1, 3, 4)}
+        assert c.chubby("cat", "/ls/local/value").stdout.strip() == "good"

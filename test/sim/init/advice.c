@@ -85,7 +85,7 @@ static void follow_other_source(struct admin *a)
 
 	a->source = (struct cell_init_source){p->backup_digest != 0 ? WIRE_SOURCE_FILE
 								    : WIRE_SOURCE_EMPTY,
-					      p->backup_digest, p->tokens_above};
+					      p->backup_digest, p->tokens_above, p->lock_wait_ms};
 }
 
 static void follow(struct world *w, uint32_t who)
