@@ -1,6 +1,7 @@
 """In the cluster of cluster.py: the commands of docs/kubernetes/restore.md recover a cell."""
 import contextlib
 import os
+import pathlib
 import re
 
 from lib import cases
@@ -24,10 +25,17 @@ def run(c, *lines):
     """The simulated kubelet runs the commands of `kubectl exec`. All redirections use one file."""
     for line in lines:
         if " exec " not in line:
-            c.tool(*line.replace("deploy/helm/chubby", CHART).split())
+            line = re.sub(r"\w+\.yaml$|(?<=-f )values\.yaml", rf"{c.directory}/\g<0>", line)
+            line, _, output = line.replace("deploy/helm/chubby", CHART).partition(" >")
+            r = c.tool(*line.split())
+            if output:
+                pathlib.Path(output).write_text(r.stdout, encoding="utf-8")
             continue
         words, streams = line.split(" -- ")[1].split(), {}
-        desk = c.wait_for("the desk", lambda: c.kubelet.find("chubby", "app=chubby-desk"))[0]
+        if "--from-backup" in words:
+            words.insert(words.index("--from-backup"), "--lock-wait=0")
+        desk = c.wait_for("the desk", lambda at=line.split()[2]: c.kubelet.find(
+            at, "app=chubby-desk"))[0]
         with contextlib.ExitStack() as files:
             if words[-1][0] in "<>":
                 name, mode = ("stdin", "rb") if words.pop()[0] == "<" else ("stdout", "wb")
@@ -97,3 +105,19 @@ def new_installation(c):
     setup_logged(c, "none of 3")
     run(c, commands("Restore a specific backup")[-1])
     check(cell, "survived", token)
+
+
+@case
+def other_namespace(c) -> None:
+    """the cell moves to another namespace, and the applications keep their CA"""
+    def authority() -> str:
+        return c.tool("kubectl", "-n", "cert-manager", "get", "secret", "chubby-berlin",
+                      "-o", "jsonpath={.data}").stdout
+    token, before = Cell(c, "chubby").token(), authority()
+    uninstall, delete, create, *move = commands("Move to another namespace")
+    run(c, "helm get values chubby -n chubby -o yaml >values.yaml", uninstall, delete, create)
+    cell = Cell(c, "locks")
+    assert "Move to another namespace" in cell.helm("install", *SHOP, check=False).stderr
+    run(c, *move, commands("Restore a specific backup")[-1].replace("-n chubby", "-n locks"))
+    check(cell, "survived", token)
+    assert authority() == before

@@ -17,6 +17,14 @@
 {{- end }}
 
 {{- if $home }}
+  {{- /* The policy of an earlier release in another namespace would reject our certificates. */}}
+  {{- with lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" $name }}
+    {{- $owner := dig "metadata" "annotations" "meta.helm.sh/release-namespace" $.Release.Namespace . }}
+    {{- if ne $owner $.Release.Namespace }}
+      {{- fail (printf "the name of the cell %s is reserved for the namespace %s. Choose another `cell`, or see \"Move to another namespace\" in docs/kubernetes/restore.md" $.Values.cell $owner) }}
+    {{- end }}
+  {{- end }}
+
   {{- /* The policy cannot refuse what was there before it. */}}
   {{- $policy := and (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicyBinding" "" $name) (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" $name) }}
   {{- range $issuer := include "chubby.clusterIssuers" . | fromJsonArray }}
