@@ -89,7 +89,8 @@ def survivor(c):
     volumes, pods, _ = commands("Restore the latest backup")
     *save, restore = commands("Recover from one surviving volume")
     run(c, volumes.replace(" data-chubby-1", ""), pods)
-    c.wait_for("the survivor", lambda: "1 of 3" in cell.desk("chubby", "status").stderr)
+    c.wait_for("the survivor", lambda: re.search(
+        "^cell berlin: no master: 1 of 3", cell.desk("chubby", "status").stdout))
     run(c, *save, volumes, pods, restore)
     check(cell, "survived", token)
 
