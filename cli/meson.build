@@ -1,6 +1,6 @@
 # The parts that need no cell are a library of their own, so that tests can link them.
 cli_parse = static_library('cli_parse',
-  files('admin/bench_show.c', 'admin/doctor_advice.c', 'admin/doctor_tokens.c',
+  files('admin/bench_show.c', 'admin/doctor_advice.c', 'admin/doctor_access.c', 'admin/doctor_tokens.c',
     'files/multi_words.c'),
   files('common/moment.c', 'common/moment_words.c'),
   files('common/options.c', 'common/output.c', 'common/settings.c',

@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "base/version.h"
 #include "doctor.h"
+#include "doctor_access.h"
 #include "admin.h"
 #include "status_capacity.h"
 #include "support/session_file.h"
@@ -651,6 +652,22 @@ static void look_at_resources(const struct diagnosis *p, const struct asked *a, 
 	free(resources);
 }
 
+/* Without certificates, no ACL can tell clients apart. An open root is a choice, and not a
+ * fault. */
+static void look_at_access(const struct diagnosis *p, struct findings *f)
+{
+	const enum root_access access =
+		status_leads(p->known) && p->known->reply.status.certificate_until_unix_s != 0
+			? doctor_root_access(p->known->o, p->timeout_ns)
+			: ROOT_UNKNOWN;
+
+	if (access == ROOT_OPEN)
+		find(f, VERDICT_NOTE, "access", doctor_root_advice,
+		     "the root directory has no write or change ACL, so every client can create "
+		     "nodes there that are open to all others");
+	end_part(f, "access", access == ROOT_CLOSED ? "the root directory has ACLs" : NULL);
+}
+
 /* ---- gateways ------------------------------------------------------------------------------- */
 
 /* `where` is empty, or names the root. */
@@ -887,6 +904,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 		look_at_distance(p, f);
 		look_at_usage(p, f);
 		look_at_quotas(p, f);
+		look_at_access(p, f);
 		look_at_each(p, f);
 		look_at_tokens(p, f);
 		look_at_gateways(p, f);
