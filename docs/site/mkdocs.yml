@@ -90,6 +90,7 @@ nav:
       - Security:
           - docs/security.md
           - docs/access.md
+          - docs/teams.md
       - Failures:
           - docs/damage.md
           - docs/gray-failures.md

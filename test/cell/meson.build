@@ -175,6 +175,7 @@ cell_tests = [
   ['log',              'nightly', 180, ''],
   ['man',              'cell',    180, ''],
   ['server_commands',  'cell',    120, ''],
+  ['cell_life',        'cell',    600, ''],
   ['members',          'cell',    600, 'storm holder examples'],
   ['mixed',            'nightly', 300, 'storm'],
   ['mixed_recipes',    'nightly', 900, '', 'mixed_recipes --release 252e475'],

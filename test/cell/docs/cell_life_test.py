@@ -1,0 +1,80 @@
+"""The manual's commands for the life of a production cell, as printed and in order, with TLS."""
+import json
+import os
+import re
+from pathlib import Path
+
+from machines import UID, machines
+
+from lib import cases, names_world
+from lib import cell as cells
+from lib.cases import case
+
+cases.share(names_world.world)
+
+
+def blocks(page, heading):
+    text = Path(cells.TOP, "docs", page).read_text(encoding="utf-8")
+    section, = re.findall(rf"(?ms)^#+ {re.escape(heading)}\n(.*?)(?=^##|\Z)", text)
+    found = re.findall(r"(?ms)^ *```sh\n(.*?)^ *```", section)
+    assert found, (page, heading)
+    return found
+
+
+def follow(world, page, heading):
+    return "".join(world.run(block) for block in blocks(page, heading))
+
+
+def findings(world, about):
+    report = json.loads(world.attempt("chubby doctor --json").stdout)
+    return [f["verdict"] for f in report["findings"] if f["about"] == about]
+
+
+def await_members(world, ids):
+    def are_healthy():
+        r = world.attempt("chubby status --json")
+        replicas = json.loads(r.stdout).get("replicas", []) if r.returncode == 0 else []
+        return sorted(x["id"] for x in replicas if x["state"] in ("master", "follower")) == ids
+
+    cells.wait_for(f"the replicas {ids}", are_healthy, 120)
+
+
+def check_isolation(world):
+    assert world.run("chubby cat --tls shop /ls/berlin/shop/data") == "kept"
+    for refused in "cat --tls stranger /ls/berlin/shop/data", "mkdir --tls shop /ls/berlin/other":
+        assert world.attempt("chubby " + refused).returncode == 77, refused
+    assert "/ls/berlin/shop" in world.run("chubby quota")
+
+
+@case
+def life():
+    """set up a cell, add a team, replace a machine, and restore the last scheduled backup"""
+    if os.geteuid() != 0 or Path("/proc/self/uid_map").read_text(encoding="ascii").split()[2] == "1":
+        raise cases.Skipped("the replicas run as another user, which needs root")
+    cells.needs_plain_build("the programs are copied to other machines")
+    with machines([f"10.0.0.{i}" for i in (1, 2, 3, 4)]) as world:
+        assert "alone\n" in follow(world, "install.md", "Set up a three-replica cell")
+        assert findings(world, "access") == ["note"]
+        follow(world, "install.md", "Prepare the cell for production")
+        await_members(world, [1, 2, 3])
+        assert findings(world, "access") == ["ok"]
+
+        assert "ready\n" in follow(world, "teams.md", "Create the certificate, directory and quota")
+        world.run("chubby put --tls shop /ls/berlin/shop/data kept\n"
+                  "chubby pki issue client stranger --pki ca --out stranger")
+        check_isolation(world)
+
+        follow(world, "membership.md", "Add or replace a machine")
+        await_members(world, [1, 3, 4])
+        # The new machine makes its first backup at once, and that one has the team's data.
+        cells.wait_for("a backup on the new machine", lambda: [
+            file for file in (world.at / "10.0.0.4/var/backups/chubby").glob("*.backup")
+            if file.stat().st_uid == UID], 120)
+        token = 'chubby lock --tls shop --timeout 2m /ls/berlin/shop/deploy -- ' \
+            'printenv CHUBBY_FENCING_TOKEN'
+        before = int(world.run(token))
+
+        follow(world, "backup.md", "Restore a backup")
+        await_members(world, [1, 3, 4])
+        check_isolation(world)
+        assert int(world.run(token)) > before
