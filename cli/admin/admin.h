@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include "common/cli.h"
+#include "wire/quorum.h"
 
 extern const struct command command_status, command_doctor, command_cell, command_member,
 	command_handover, command_upgrade, command_backup, command_pki, command_bench;
@@ -69,6 +70,33 @@ extern const char status_foreign[], status_make_once[];
 /* Tells whether this replica was removed, and was not reported before:
  * it may have been asked at two addresses. */
 bool status_tells_removed(const struct asked asked[], uint32_t i);
+
+/* ---- status_quorum.c ------------------------------------------------------------------------ */
+
+/* The members of a cell, as the answers describe them. The sets are those of wire/quorum.h. */
+struct status_quorum {
+	struct quorum_view view; /* in the order of the list in `known` */
+	/* These did not answer the tool, although `known` hears them. The view has its report. */
+	uint32_t hidden;
+	uint32_t wants_certificate;    /* these refused the tool, because it has no certificate */
+	struct quorum_verdict verdict; /* on the current voters */
+};
+
+/* `known` is the result of status_members(). */
+struct status_quorum status_quorum(const struct asked asked[], uint32_t count,
+				   const struct asked *known);
+/* Describes the members by one replica's status alone. */
+struct quorum_view status_view_of(const struct reply *r);
+/* Returns the answer of a replica; NULL: it does not answer, or was removed. */
+const struct asked *status_answer_of(const struct asked asked[], uint32_t count,
+				     struct replica_id id);
+extern const char status_certificate_advice[];
+
+/* ---- can_stop.c ----------------------------------------------------------------------------- */
+
+/* Prints the answer for `count` replicas, and returns the exit code. */
+int can_stop(const struct cli *c, struct chubby_operator *o, const struct replica_id replicas[],
+	     uint32_t count, bool waits);
 
 /* ---- status_stall.c ------------------------------------------------------------------------- */
 

@@ -1,7 +1,5 @@
-/* Applies the rule of daemon/engine/stop_wait.c to the status of each replica, which older versions
- * report too. A voter counts only if it answers for itself, since hearsay may be stale. */
-#include "can_stop.h"
-
+/* Asks wire/quorum.h whether replicas may stop, using status replies, which older versions send
+ * too. A voter counts only if it answers for itself, since hearsay may be stale. */
 #include <string.h>
 #include <time.h>
 
@@ -42,85 +40,75 @@ static bool is_named(const struct question *q, struct replica_id id)
 	return false;
 }
 
-static const struct asked *answer_of(const struct question *q, struct replica_id id)
+/* Explains that the tool cannot ask one of the replicas in `set`, and returns whether that is so.
+ * Waiting does not bring a certificate, so that error is final. */
+static bool blame_tool(const struct question *q, const struct status_quorum *s, uint32_t set,
+		       struct verdict *v)
 {
-	for (uint32_t i = 0; i < q->asked_count; i++) {
-		const struct asked *a = &q->asked[i];
+	const uint32_t refusing = set & s->wants_certificate;
+	const uint32_t blamed = refusing != 0 ? refusing : set & s->hidden;
+	const struct wire_replica_status *r;
 
-		if (a->answered && !a->removed && replica_equal(a->reply.status.replica, id))
-			return a;
+	if (blamed == 0)
+		return false;
+	r = &q->master->reply.status.replicas[__builtin_ctz(blamed)];
+	if (refusing != 0) {
+		v->error = ERROR_UNAUTHENTICATED;
+		(void)snprintf(v->reason, sizeof(v->reason),
+			       "replica %u requires a certificate: %s", r->id.n,
+			       status_certificate_advice);
+	} else {
+		(void)snprintf(
+			v->reason, sizeof(v->reason),
+			"%sreplica %u is unreachable from this machine at %.*s, although "
+			"replica %u hears it: check the route, or list an address that works "
+			"in --servers",
+			status_leads(q->master) ? "" : "no master answers: ", r->id.n,
+			(int)r->address.size, (const char *)r->address.data,
+			q->master->reply.status.replica.n);
 	}
-	return NULL;
+	return true;
 }
 
-/* Returns why the quorum cannot rely on a member of the master's list, apart from lag; or NULL. */
-static const char *defect_of(const struct question *q, const struct wire_replica_status *member)
+static void judge_quorum(const struct question *q, struct verdict *v)
 {
-	const struct asked *a = answer_of(q, member->id);
-	const struct wire_replica_status *own = a != NULL ? status_own_word(a) : NULL;
+	struct status_quorum s = status_quorum(q->asked, q->asked_count, q->master);
+	const uint32_t voters = quorum_voters(&s.view);
+	struct quorum_verdict judged;
+	uint32_t leaving = 0;
 
-	if (own == NULL)
-		return "is unreachable";
-	if (!status_takes_part(own) || own->trouble_kind == WIRE_TROUBLE_STATE_DIFFERS)
-		return "does not participate";
-	if (own->stopping)
-		return "is stopping";
-	if (own->disk_hung)
-		return "has a hung disk";
-	if (!status_takes_part(member) ||
-	    !replica_equal(a->reply.status.master, q->master->reply.status.master))
-		return "is not connected to the master";
-	return NULL;
-}
+	for (uint32_t i = 0; i < s.view.count; i++) {
+		struct quorum_replica *r = &s.view.replicas[i];
+		const struct asked *a = status_answer_of(q->asked, q->asked_count, r->id);
 
-/* Counts the voters that this replica would still hear, including itself. */
-static uint32_t count_reached(const struct question *q, const struct asked *a)
-{
-	uint32_t reached = 0;
-
-	for (uint32_t i = 0; i < a->reply.status.replica_count; i++) {
-		const struct wire_replica_status *s = &a->reply.status.replicas[i];
-
-		reached += s->voting && status_takes_part(s) && !is_named(q, s->id);
-	}
-	return reached;
-}
-
-static void count_voters(const struct question *q, struct verdict *v)
-{
-	const struct reply *r = &q->master->reply;
-	char missing[REASON_BYTES - 128] = "";
-	uint32_t connected = 0;
-
-	for (uint32_t i = 0; i < r->status.replica_count; i++) {
-		const struct wire_replica_status *s = &r->status.replicas[i];
-		const struct asked *a = answer_of(q, s->id);
-		const char *defect = defect_of(q, s);
-		const size_t used = strlen(missing);
-
-		if (!status_counts(s) || is_named(q, s->id))
-			continue;
-		if (defect == NULL && (status_own_word(a)->chosen_slot < q->goal_slot ||
-				       status_own_word(a)->behind_ns > 0)) {
-			defect = "is catching up";
+		r->behind |= a != NULL && status_own_word(a)->chosen_slot < q->goal_slot;
+		if (is_named(q, r->id))
+			leaving |= 1u << i;
+		else if (r->voting && quorum_defect_of(&s.view, r->id) == QUORUM_BEHIND)
 			v->lagging++;
-		}
-		if (defect == NULL) {
-			v->remaining++;
-			connected += count_reached(q, a) >= v->quorum;
-		} else {
-			(void)snprintf(missing + used, sizeof(missing) - used, "; replica %u %s",
-				       s->id.n, defect);
-		}
 	}
-	v->error = connected >= v->quorum ? ERROR_OK : ERROR_BUSY;
+	judged = quorum_judge(&s.view, voters, leaving | s.hidden);
+	v->error = judged.holds ? ERROR_OK : ERROR_BUSY;
+	v->remaining = judged.healthy;
+	v->quorum = judged.quorum;
+	if (!judged.holds && quorum_judge(&s.view, voters, leaving).holds &&
+	    blame_tool(q, &s, voters & ~leaving, v))
+		return;
 	(void)snprintf(v->reason, sizeof(v->reason),
 		       "%u healthy voter%s would remain, and the quorum is %u%s%s", v->remaining,
 		       v->remaining == 1 ? "" : "s", v->quorum,
-		       v->error != ERROR_OK && v->remaining >= v->quorum
-			       ? ", but they do not reach each other"
-			       : "",
-		       missing);
+		       judged.reason[0] != '\0' ? "; " : "", judged.reason);
+}
+
+/* Returns whether a follower names a master that the tool cannot ask, and explains that. */
+static bool master_is_hidden(const struct question *q, struct verdict *v)
+{
+	struct status_quorum s;
+
+	if (q->master == NULL)
+		return false;
+	s = status_quorum(q->asked, q->asked_count, q->master);
+	return blame_tool(q, &s, quorum_set_of(&s.view, s.view.master), v);
 }
 
 /* Turns a yes into a no while clients are connecting to a voter that would remain, or to the
@@ -163,9 +151,7 @@ static uint32_t find_stranger(const struct question *q)
 
 static void judge_members(struct question *q, struct verdict *v)
 {
-	const struct reply *r = &q->master->reply;
 	const uint32_t stranger = find_stranger(q);
-	uint32_t voters = 0;
 
 	if (stranger != 0) {
 		v->error = ERROR_NOT_FOUND;
@@ -177,10 +163,7 @@ static void judge_members(struct question *q, struct verdict *v)
 		q->goal_slot = status_own_word(q->master)->chosen_slot;
 		q->goal_ns = clock_now_ns();
 	}
-	for (uint32_t i = 0; i < r->status.replica_count; i++)
-		voters += status_counts(&r->status.replicas[i]);
-	v->quorum = voters / 2 + 1;
-	count_voters(q, v);
+	judge_quorum(q, v);
 	await_clients(q, v);
 }
 
@@ -209,7 +192,8 @@ static struct verdict judge(const struct cli *c, struct chubby_operator *o, stru
 		v.error = (enum error)best_error(q)->code;
 		reason = best_error(q)->message;
 	} else if (q->master == NULL || !status_leads(q->master) || q->master->removed) {
-		reason = "no master answers: see `chubby status`";
+		if (!master_is_hidden(q, &v))
+			reason = "no master answers: see `chubby status`";
 	} else if (status_two_cells(q->asked, q->asked_count, q->master) != NULL) {
 		reason = "the servers belong to different cells: see `chubby status`";
 	} else if (status_stall(q->asked, q->asked_count, q->master) != NULL) {

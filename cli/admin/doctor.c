@@ -97,6 +97,7 @@ struct diagnosis {
 	/* Replicas with a vote, and how many of them do not answer, take part,
 	 * lost their memory. */
 	uint32_t voters, silent, there, lost;
+	struct status_quorum quorum;
 };
 
 /* ---- redundancy ----------------------------------------------------------------------------- */
@@ -104,34 +105,28 @@ struct diagnosis {
 /* Returns the answer of a replica; NULL: it does not answer, or was removed. */
 static const struct asked *answer_of(const struct diagnosis *p, struct replica_id id)
 {
-	for (uint32_t i = 0; i < p->count; i++) {
-		if (p->asked[i].answered && !p->asked[i].removed &&
-		    replica_equal(p->asked[i].reply.status.replica, id))
-			return &p->asked[i];
-	}
-	return NULL;
+	return status_answer_of(p->asked, p->count, id);
 }
 
 static uint32_t majority_of(const struct diagnosis *p)
 {
-	return p->voters / 2 + 1;
+	return p->quorum.verdict.quorum;
 }
 
+/* The counts only select the advice. The verdict says whether the quorum is healthy. */
 static void count_voters(struct diagnosis *p)
 {
-	const struct reply *known = &p->known->reply;
+	p->quorum = status_quorum(p->asked, p->count, p->known);
+	for (uint32_t i = 0; i < p->quorum.view.count; i++) {
+		const struct quorum_replica *r = &p->quorum.view.replicas[i];
+		const struct asked *a = answer_of(p, r->id);
 
-	for (uint32_t i = 0; i < known->status.replica_count; i++) {
-		const struct wire_replica_status *s = &known->status.replicas[i];
-		const struct asked *a = answer_of(p, s->id);
-		const struct wire_replica_status *own = a != NULL ? status_own_word(a) : NULL;
-
-		if (!status_counts(s))
+		if (!r->voting)
 			continue;
 		p->voters++;
-		p->silent += own == NULL;
-		p->there += own != NULL && status_takes_part(own);
-		p->lost += own != NULL && own->state == WIRE_REPLICA_LOST;
+		p->silent += a == NULL;
+		p->there += !r->unreachable && !r->passive;
+		p->lost += a != NULL && status_own_word(a)->state == WIRE_REPLICA_LOST;
 	}
 }
 
@@ -167,6 +162,8 @@ static bool look_at_unreachable_master(const struct diagnosis *p, struct finding
 
 		if (!is_unreachable_master(p, s->id))
 			continue;
+		if ((p->quorum.wants_certificate >> i & 1) != 0)
+			return true; /* look_at_members() has reported that */
 		find(f, VERDICT_WRONG, "master",
 		     "check firewalls and routes from this machine to that address; if the master "
 		     "has just failed, ask again",
@@ -191,6 +188,19 @@ static void look_at_members(const struct diagnosis *p, struct findings *f)
 			     "that was made for it",
 			     "replica %" PRIu32 " at %.*s does not answer: %s", s->id.n,
 			     (int)s->address.size, (const char *)s->address.data, status_foreign);
+		else if ((p->quorum.wants_certificate >> i & 1) != 0)
+			find(f, VERDICT_WRONG, "this process", status_certificate_advice,
+			     "replica %" PRIu32
+			     " at %.*s requires a certificate, and was not checked",
+			     s->id.n, (int)s->address.size, (const char *)s->address.data);
+		else if ((p->quorum.hidden >> i & 1) != 0)
+			find(f, VERDICT_WRONG, "replicas",
+			     "check the route from this machine, or list an address that works in "
+			     "--servers; if the replica has just failed, ask again",
+			     "replica %" PRIu32
+			     " at %.*s does not answer here, although replica %" PRIu32 " hears it",
+			     s->id.n, (int)s->address.size, (const char *)s->address.data,
+			     known->status.replica.n);
 		else if (answer_of(p, s->id) == NULL)
 			find(f, VERDICT_WRONG, "replicas",
 			     p->there >= majority_of(p)
@@ -236,9 +246,13 @@ static const char *advice_for_majority(const struct diagnosis *p)
 
 static void look_at_replicas(const struct diagnosis *p, struct findings *f)
 {
-	const char *missing = p->silent > 0          ? "bring the missing replicas back"
-			      : p->there < p->voters ? "fix what the replicas report, below"
-						     : "chubby member add";
+	const struct quorum_verdict *v = &p->quorum.verdict;
+	const char *separator = v->reason[0] != '\0' ? "; " : "";
+	const bool is_degraded = v->tolerates < p->voters - v->quorum || !v->holds;
+	const char *missing = !is_degraded      ? "chubby member add"
+			      : p->silent > 0   ? "bring the missing replicas back"
+			      : v->links_matter ? "repair the network between the peer ports"
+						: "fix what the replicas report, below";
 
 	look_at_members(p, f);
 	/* If most voters are missing, the master has more likely just failed with them. */
@@ -251,13 +265,15 @@ static void look_at_replicas(const struct diagnosis *p, struct findings *f)
 		     "%s: %" PRIu32 " of %" PRIu32 " voting replicas take part, %" PRIu32 " needed",
 		     status_leads(p->known) ? "the cell is in danger" : "there is no master",
 		     p->there, p->voters, majority_of(p));
-	else if (p->there == majority_of(p) && p->voters > 1)
+	else if (v->tolerates == 0 && p->voters > 1)
 		find(f, VERDICT_WRONG, "redundancy", missing,
-		     "no further replica may fail: %" PRIu32 " of %" PRIu32 " take part", p->there,
-		     p->voters);
-	else if (p->there < p->voters)
+		     "no further replica may fail: %" PRIu32 " of %" PRIu32 " are healthy%s%s",
+		     v->healthy, p->voters, separator, v->reason);
+	else if (is_degraded)
 		find(f, VERDICT_NOTE, "redundancy", missing,
-		     "%" PRIu32 " of %" PRIu32 " voting replicas take part", p->there, p->voters);
+		     "%" PRIu32 " of %" PRIu32 " voting replicas are healthy, and %" PRIu32
+		     " more may fail%s%s",
+		     v->healthy, p->voters, v->tolerates, separator, v->reason);
 	if (p->voters == 1)
 		find(f, VERDICT_NOTE, "redundancy", "chubby member add, twice",
 		     "there is one replica: the cell stops when it fails");
@@ -884,6 +900,23 @@ static bool lacks_descriptors(const struct diagnosis *p, struct findings *f)
 	return true;
 }
 
+/* Asks again if a replica is silent here but heard in the cell, since it may have just failed. */
+static void ask_replicas(const struct cli *c, struct chubby_operator *o, struct diagnosis *p)
+{
+	const struct asked *known;
+	struct status_quorum q;
+
+	p->count = status_ask(c, o, p->timeout_ns, p->asked);
+	known = status_members(p->asked, p->count);
+	if (known == NULL)
+		return;
+	q = status_quorum(p->asked, p->count, known);
+	if ((q.hidden & ~q.wants_certificate) == 0)
+		return;
+	status_release(p->asked, p->count);
+	p->count = status_ask(c, o, p->timeout_ns, p->asked);
+}
+
 static void examine(struct diagnosis *p, struct findings *f)
 {
 	if (lacks_descriptors(p, f)) {
@@ -929,7 +962,7 @@ static int doctor_main(const struct cli *c)
 		json_decref(f.list);
 		return failure(&e);
 	}
-	p.count = status_ask(c, o, p.timeout_ns, p.asked);
+	ask_replicas(c, o, &p);
 	examine(&p, &f);
 	if (f.json)
 		status = print_json(json_pack("{s:s, s:o}", "verdict", verdict_names[f.worst],

@@ -10,7 +10,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/os/place.h"
-#include "can_stop.h"
 
 #define REPLY_MAX_BYTES ((size_t)1 << 20)
 /* Pause before asking again. The master answers when a change is complete, but another one may be

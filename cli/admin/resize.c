@@ -384,9 +384,11 @@ static int await_votes(struct resize *z)
 
 /* ---- shrinking ------------------------------------------------------------------------------ */
 
-static bool is_healthy(const struct wire_replica_status *s)
+static bool is_healthy(const struct resize *z, const struct wire_replica_status *s)
 {
-	return s->voting && status_takes_part(s) && !s->disk_hung && s->behind_ns == 0;
+	const struct quorum_view view = status_view_of(&z->cell);
+
+	return s->voting && quorum_defect_of(&view, s->id) == QUORUM_HEALTHY;
 }
 
 /* Members with a higher rank are removed earlier. */
@@ -394,7 +396,7 @@ static uint32_t removal_rank(const struct resize *z, const struct wire_replica_s
 {
 	if (replica_equal(s->id, z->cell.status.master))
 		return 0;
-	return is_healthy(s) ? s->id.n : REPLICA_ID_MAX + s->id.n;
+	return is_healthy(z, s) ? s->id.n : REPLICA_ID_MAX + s->id.n;
 }
 
 /* The master takes a while to notice a failure, so a replica must also answer for itself. */
@@ -415,16 +417,16 @@ static int check_remaining(struct resize *z, bool needs_all)
 		struct listed *l = &z->listed[i];
 		int step;
 
-		if (!is_healthy(l->member) && needs_all)
+		if (!is_healthy(z, l->member) && needs_all)
 			return waiting(z,
 				       "replica %u at %s, which is down or lagging: the smaller "
 				       "cell needs it",
 				       l->member->id.n, l->name);
-		step = is_healthy(l->member) ? check_answers(z, l) : STEP_NEXT;
+		step = is_healthy(z, l->member) ? check_answers(z, l) : STEP_NEXT;
 		if (step != STEP_NEXT)
 			return step;
 		/* With --numbered, only the position has identified such an address so far. */
-		if (!is_healthy(l->member) || member_at(z, bytes_of_text(l->name)) != NULL)
+		if (!is_healthy(z, l->member) || member_at(z, bytes_of_text(l->name)) != NULL)
 			continue;
 		step = ask_identity(z, l, l->member->id);
 		if (step != STEP_NEXT)
@@ -454,7 +456,7 @@ static int remove_surplus(struct resize *z)
 	if (next == NULL)
 		return STEP_NEXT;
 	/* Fault tolerance drops only when a healthy voter leaves an odd number of voters. */
-	step = check_remaining(z, is_healthy(next) && voters % 2 == 1);
+	step = check_remaining(z, is_healthy(z, next) && voters % 2 == 1);
 	if (step != STEP_NEXT)
 		return step;
 	if (!replica_equal(next->id, z->cell.status.master))

@@ -42,10 +42,10 @@ struct view {
 	const struct row *master_row;
 	const struct wire_stall *stall; /* NULL: none is reported */
 	uint32_t voting, answering;
-	uint32_t shut;      /* further voting replicas, which are there and want a certificate */
-	uint32_t tolerates; /* how many more may fail; counts if there is a master */
-	bool settled;       /* every replica that takes part follows the master */
-	bool doubtful;      /* a replica is silent here that the master heard a moment ago */
+	uint32_t shut;   /* further voting replicas, which are there and want a certificate */
+	uint32_t hidden; /* further voting replicas, which are silent here but heard in the cell */
+	struct quorum_verdict verdict; /* counts if there is a master */
+	bool settled; /* every replica that takes part follows the master, and hears the rest */
 };
 
 /* ---- putting it together -------------------------------------------------------------------- */
@@ -99,15 +99,6 @@ static bool wants_certificate(const struct asked *a)
 	return !a->answered && a->error.code == CHUBBY_UNAUTHENTICATED;
 }
 
-static bool somebody_is_silent(const struct view *v)
-{
-	for (uint32_t i = 0; i < v->asked_count; i++) {
-		if (!v->asked[i].answered && !wants_certificate(&v->asked[i]))
-			return true;
-	}
-	return false;
-}
-
 /* Notes why a replica that did not answer is missing, by the connection to its address. */
 static void mark_silent(struct view *v, struct row *row)
 {
@@ -121,40 +112,24 @@ static void mark_silent(struct view *v, struct row *row)
 	}
 }
 
-/*
- * Counts who is there when others fail: the replicas that take part and are connected to the
- * master. The master tells what it heard last, which may be half a second old; a replica that names
- * it as its master hears it now. What a replica says about itself is
- * newer than what others say about it.
- */
-static void count_redundancy(struct view *v)
+/* Takes the verdict on the quorum, and notes whether asking again may change it. */
+static void judge_quorum(struct view *v)
 {
-	const struct reply *r = &v->master->reply;
-	uint32_t voting = 0, there = 0, majority;
+	const struct status_quorum q = status_quorum(v->asked, v->asked_count, v->known);
 
-	v->settled = true;
-	for (uint32_t i = 0; i < r->status.replica_count; i++) {
-		const struct wire_replica_status *heard = &r->status.replicas[i];
-		const struct row *row = row_of(v, heard->id);
-		bool follows = row != NULL && row->answered &&
-			       replica_equal(row->master, r->status.replica);
+	v->verdict = q.verdict;
+	v->settled = !q.verdict.links_matter;
+	for (uint32_t i = 0; i < q.view.count; i++) {
+		const struct quorum_replica *r = &q.view.replicas[i];
+		const struct row *row = row_of(v, r->id);
 
-		if (!status_counts(heard))
+		if (!r->voting || r->passive || row == NULL)
 			continue;
-		voting++;
-		if (heard->disk_hung ||
-		    (row != NULL && (row->status->behind_ns > 0 || row->status->partitioned)) ||
-		    (row != NULL && row->answered && !status_takes_part(row->status)))
-			continue;
-		if (!follows && status_takes_part(heard) && somebody_is_silent(v))
-			v->doubtful = true;
-		if (follows || status_takes_part(heard))
-			there++;
-		if (!follows && row != NULL && row->answered)
+		if ((q.hidden & ~q.wants_certificate & 1u << i) != 0)
+			v->hidden++;
+		if (r->lacks_master && !row->status->partitioned)
 			v->settled = false;
 	}
-	majority = voting / 2 + 1;
-	v->tolerates = there > majority ? there - majority : 0;
 }
 
 /* Puts the answers together. What each replica says about itself comes first. About silent ones the
@@ -181,10 +156,10 @@ static void merge(struct view *v)
 	}
 	if (v->row_count == 0)
 		v->voting = v->asked_count;
-	if (v->master != NULL) {
+	if (v->master != NULL)
 		v->master_row = row_of(v, v->master->reply.status.replica);
-		count_redundancy(v);
-	}
+	if (known != NULL)
+		judge_quorum(v);
 }
 
 static const char *state_name(const struct row *row)
@@ -369,9 +344,9 @@ static int show_json(const struct cli *c, const struct view *v)
 				   (json_int_t)current_lease_ms(r));
 	j = json_pack("{s:o, s:o, s:i, s:i, s:i, s:o, s:o, s:I, s:I}", "cell",
 		      json_of_bytes(bytes_of_text(cell_name(c, v, name, sizeof(name)))), "master",
-		      master, "tolerates", (int)v->tolerates, "answering", (int)v->answering,
-		      "needed", (int)(v->voting / 2 + 1), "replicas", replicas, "removed",
-		      json_of_removed(v), "nodes",
+		      master, "tolerates", r != NULL ? (int)v->verdict.tolerates : 0, "answering",
+		      (int)v->answering, "needed", (int)(v->voting / 2 + 1), "replicas", replicas,
+		      "removed", json_of_removed(v), "nodes",
 		      (json_int_t)(r != NULL ? r->status.node_count : 0), "sessions",
 		      (json_int_t)(r != NULL ? r->status.session_count : 0));
 	json_object_set_new(j, "znodes",
@@ -482,6 +457,8 @@ static void print_warnings(const struct view *v)
 			       count++ == 0 ? "; warning: " : ", ", s->id.n,
 			       s->behind_ns / NS_PER_S);
 	}
+	if (v->master != NULL && v->verdict.links_matter)
+		printf("%s%s", count == 0 ? "; warning: " : ", ", v->verdict.reason);
 }
 
 static void print_counts(const struct reply *r)
@@ -508,6 +485,14 @@ static void print_counts(const struct reply *r)
 		       (double)r->status.restore_wait_ns / NS_PER_S);
 }
 
+/* Tells whether the replicas have a quorum that this machine does not reach. */
+static bool quorum_is_hidden(const struct view *v)
+{
+	const uint32_t needed = v->voting / 2 + 1, reached = v->answering + v->shut;
+
+	return heard_of(v) != NULL && reached < needed && reached + v->hidden >= needed;
+}
+
 static void show_text(const struct cli *c, const struct view *v)
 {
 	struct table table;
@@ -524,8 +509,14 @@ static void show_text(const struct cli *c, const struct view *v)
 		print_stall(v->stall);
 		printf("; ");
 		print_counts(&v->master->reply);
+	} else if (quorum_is_hidden(v)) {
+		printf("cell %s: only %" PRIu32 " of %" PRIu32
+		       " replicas can be reached from here, "
+		       "but replica %" PRIu32 " hears a quorum",
+		       cell_name(c, v, name, sizeof(name)), v->answering, v->voting,
+		       v->known->reply.status.replica.n);
 	} else if (v->master != NULL && v->answering + v->shut < v->voting / 2 + 1) {
-		/* This master's lease ends in a moment, unless it reaches others that we do not. */
+		/* This master's lease ends in a moment. */
 		printf("cell %s: in danger: %" PRIu32 " of %" PRIu32 " replicas answer, %" PRIu32
 		       " needed; ",
 		       cell_name(c, v, name, sizeof(name)), v->answering, v->voting,
@@ -533,8 +524,8 @@ static void show_text(const struct cli *c, const struct view *v)
 		print_counts(&v->master->reply);
 	} else if (v->master != NULL) {
 		printf("cell %s: available, tolerates %" PRIu32 " more failure%s; ",
-		       cell_name(c, v, name, sizeof(name)), v->tolerates,
-		       v->tolerates == 1 ? "" : "s");
+		       cell_name(c, v, name, sizeof(name)), v->verdict.tolerates,
+		       v->verdict.tolerates == 1 ? "" : "s");
 		print_counts(&v->master->reply);
 	} else if (v->row_count == 0) {
 		printf("cell %s: no answer from any of %" PRIu32 " servers",
@@ -599,7 +590,7 @@ static void look(const struct cli *c, struct chubby_operator *o, struct view *v)
 						: FOLLOW_PATIENCE_NS;
 		if (v->answering < v->voting / 2 + 1)
 			return;
-		if (v->doubtful && !again) {
+		if (v->master != NULL && v->hidden > 0 && !again) {
 			again = true;
 			patience_ns = began_ns + HEARD_NS - clock_now_ns();
 			poll(NULL, 0, patience_ns > 0 ? (int)(patience_ns / NS_PER_MS) + 1 : 0);

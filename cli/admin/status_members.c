@@ -87,7 +87,7 @@ const struct asked *status_members(struct asked asked[], uint32_t count)
 	for (uint32_t i = 0; i < count; i++) {
 		struct asked *a = &asked[i];
 
-		a->foreign = a->answered && is_of_other_cell(a, known);
+		a->foreign |= a->answered && is_of_other_cell(a, known);
 		if (a->foreign) {
 			a->answered = false;
 			a->error.code = CHUBBY_UNAVAILABLE;

@@ -80,6 +80,8 @@ struct codec_gossip {
 	int64_t wall_jump_ms, wall_distrust_ms;
 	bool stop_asked, stop_claimed, needs_receiver, settling; /* see engine/stop_wait.c */
 	bool serves, tells_serves;                               /* see engine/horizon.c */
+	/* The members that it does not hear, with one replica id in each nonzero byte. */
+	uint64_t unheard;
 };
 
 /* The chosen log for a peer that is behind. The owner of the struct holds a reference to each

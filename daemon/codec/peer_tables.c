@@ -142,6 +142,7 @@ static const struct field gossip_rows[] = {
 	I64(Gossip, quorum_write_ns, codec_gossip, quorum_write_ns),
 	BOOL(Gossip, serves, codec_gossip, serves),
 	BOOL(Gossip, tells_serves, codec_gossip, tells_serves),
+	U64(Gossip, unheard, codec_gossip, unheard),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 

@@ -21,6 +21,7 @@
  *   members.c        calls about members, and changes that the master makes by itself
  *   member_change.c  changes that operators and new replicas ask for
  *   transfer.c       moves the master to another replica, as an operator asks
+ *   quorum_view.c    the facts from which wire/quorum.h judges the quorum
  *   stop_wait.c      delays a shutdown while the quorum needs this replica
  *   save_schedule.c  when the state is saved
  *   turn.c           how long the host's loop does one thing
@@ -37,6 +38,7 @@
 #include "engine/member_list.h"
 #include "engine/save_schedule.h"
 #include "engine/wall_clock.h"
+#include "wire/quorum.h"
 
 #define GOSSIP_EVERY_NS (500 * NS_PER_MS)
 #define ENTRY_ARENA_MAX_BYTES ((size_t)4 << 20)
@@ -65,6 +67,7 @@ struct engine_peer {
 	bool told;             /* `gossip` came on this connection */
 	bool gone;             /* gone for ever, as an operator said who finishes an upgrade */
 	int64_t heard_ns;      /* last frame; 0: never */
+	int64_t returned_ns;   /* first frame after it was not alive */
 	int64_t wall_unix_ms;  /* the last trusted time of its wall clock; 0: not told */
 	/* When it was last admitted again by itself, with a new disk; 0: never. */
 	int64_t readmitted_ns;
@@ -362,6 +365,17 @@ int64_t transfer_next_tick(const struct transfer *t);
 bool transfer_answers(struct transfer *t, struct engine_output *out);
 /* Returns whether this replica knows a reason, beside those of paxos, not to become the master. */
 bool transfer_is_declined(struct engine *e, int64_t now_ns);
+
+/* ---- quorum_view.c */
+struct quorum_view quorum_view_of(const struct engine *e, int64_t now_ns);
+/* Returns the voters of a membership, as a set of the view. */
+uint32_t quorum_view_voters(const struct quorum_view *view, const struct paxos_membership *m);
+/* Returns the value of codec_gossip.unheard. */
+uint64_t quorum_view_unheard(const struct engine *e, int64_t now_ns);
+/* Refuses a change of voters after which no healthy quorum would remain. BUSY: gossip that is still
+ * to come may change the answer. */
+enum error quorum_view_check_change(struct engine *e, int64_t now_ns,
+				    const struct paxos_membership *next);
 
 /* ---- stop_wait.c */
 bool engine_is_settling(const struct engine *e, int64_t now_ns);

@@ -231,6 +231,8 @@ static enum error propose(struct engine *e, int64_t now_ns, const struct member_
 	    (plan->raises_format && !buffer_append(&about, (struct bytes){&format, 1})))
 		error = member_refuse(e, ERROR_INVALID_ARGUMENT, "an address is HOST:PORT");
 	else
+		error = quorum_view_check_change(e, now_ns, &members);
+	if (error == ERROR_OK)
 		error = paxos_change(e->paxos, now_ns, &members, buffer_view(&about), &why);
 	buffer_release(&about);
 	if (why != NULL)

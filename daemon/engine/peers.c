@@ -267,6 +267,8 @@ void engine_peer_frame(struct engine *e, struct engine_time at, struct replica_i
 
 	if (p == NULL)
 		return;
+	if (!engine_peer_is_alive(p, at.now_ns))
+		p->returned_ns = at.now_ns;
 	p->heard_ns = at.now_ns;
 	for (uint32_t i = 0; i < frame->message_count; i++) {
 		const struct paxos_message *m = &frame->messages[i];
@@ -345,6 +347,7 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		.quorum_round_trip_ns = e->quorum_round_trip_ns,
 		.health = health_own(e, at.now_ns),
 		.resources = e->resources,
+		.unheard = quorum_view_unheard(e, at.now_ns),
 		.wall_unix_ms = at.wall_unix_ms,
 	};
 

@@ -88,20 +88,8 @@ static void peer_status(const struct engine_peer *p, int64_t now_ns, struct wire
 			   NS_PER_US;
 }
 
-/* Returns how many more replicas may fail before there is no majority, counting only those that
- * answer now. */
-static uint32_t tolerates(uint32_t voting, uint32_t alive)
+static void list_replicas(const struct engine *e, int64_t now_ns, struct engine_status *ret)
 {
-	uint32_t majority = voting / 2 + 1;
-
-	return alive > majority ? alive - majority : 0;
-}
-
-/* Fills in the list, and returns how many replicas take part. */
-static uint32_t list_replicas(const struct engine *e, int64_t now_ns, struct engine_status *ret)
-{
-	uint32_t alive = 0;
-
 	for (uint32_t i = 0; i < e->member_list.count; i++) {
 		const struct engine_member *m = &e->member_list.members[i];
 		struct wire_replica_status *s = &ret->replicas[i];
@@ -118,10 +106,7 @@ static uint32_t list_replicas(const struct engine *e, int64_t now_ns, struct eng
 				peer_status(&e->peers[k], now_ns, s);
 		}
 		s->voting = m->voting && s->state != WIRE_REPLICA_LOST;
-		if (m->voting && state_takes_part(s->state) && !s->disk_hung && s->behind_ns == 0)
-			alive++;
 	}
-	return alive;
 }
 
 static void refuse_other_cell(const struct engine *e, struct bytes asked, struct engine_status *ret)
@@ -142,6 +127,7 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 	struct reply *out = &ret_status->reply;
 	struct diagnosis *d = &ret_status->diagnosis;
 	const struct cell_space space = cell_space(e->cell);
+	const struct quorum_view view = quorum_view_of(e, at.now_ns);
 
 	*out = (struct reply){.kind = MESSAGE_STATUS, .epoch = cell_meta(e->cell)->epoch};
 	if (r->cell.size > 0 && !bytes_equal(r->cell, e->config.cell.name)) {
@@ -150,8 +136,8 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 	}
 	if (replica_equal(leader, e->config.self) && e->epoch.n == 0)
 		leader.n = 0; /* elected, but its epoch entry is not applied */
-	out->status.tolerates = tolerates(membership_voters(&e->member_list.history.now),
-					  list_replicas(e, at.now_ns, ret_status));
+	list_replicas(e, at.now_ns, ret_status);
+	out->status.tolerates = quorum_judge(&view, quorum_voters(&view), 0).tolerates;
 	out->status.cell = e->config.cell.name;
 	master_cell_id(cell_meta(e->cell), ret_status->cell_id);
 	out->cell_id = (struct bytes){ret_status->cell_id, sizeof(ret_status->cell_id)};

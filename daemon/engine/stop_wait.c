@@ -5,6 +5,8 @@
  *      ▲                                                │
  *      └──a voter fails, or a lower id claims too───────┘
  *
+ * wire/quorum.h defines a healthy quorum.
+ *
  * A claim is gossiped, and nobody counts on a replica that has claimed. A peer confirms with any
  * gossip that it sent after the claim began. Among replicas that stop concurrently, the last one to
  * claim therefore sees all other claims, and leaves a quorum. test/model/stop.c checks this.
@@ -26,16 +28,12 @@
 #define OUTAGE_NS (10 * NS_PER_S)
 /* A peer's echo of this replica's clock may be ahead by this much, because clocks drift. */
 #define ECHO_ERROR_NS (50 * NS_PER_MS)
-/* Versions that can read this format also gossip their health. */
-#define FORMAT_WITH_HEALTH 8
 
-/* The other voters of one membership. */
+/* The replicas as a stop sees them. The sets are those of wire/quorum.h. */
 struct tally {
-	uint32_t staying;   /* are healthy, and have not claimed a stop */
-	uint32_t confirmed; /* have also said so after this replica's claim */
-	uint32_t yielding;  /* are healthy, and have a claim of lower priority */
-	uint32_t isolated;  /* are healthy, but reach no quorum without this replica */
-	char missing[TROUBLE_BYTES - 128]; /* names the unhealthy and the stopping ones */
+	struct quorum_view view; /* only a peer that has claimed a stop is `stopping` */
+	uint32_t unconfirmed;    /* have not gossiped since this replica's claim */
+	uint32_t yielding;       /* have a claim of lower priority */
 };
 
 static bool is_voter(const struct paxos_membership *m, struct replica_id replica)
@@ -47,23 +45,6 @@ static bool is_voter(const struct paxos_membership *m, struct replica_id replica
 	return false;
 }
 
-/* Returns why the quorum cannot rely on the peer, or NULL. */
-static const char *peer_defect(const struct stop_wait *s, const struct engine_peer *p,
-			       int64_t now_ns)
-{
-	if (p == NULL || !engine_peer_is_alive(p, now_ns) || !p->told)
-		return "is unreachable";
-	if (!state_takes_part((enum wire_replica_state)p->gossip.state))
-		return "does not participate";
-	if (p->gossip.health.disk_hung)
-		return "has a hung disk";
-	if (p->gossip.format >= FORMAT_WITH_HEALTH && !p->gossip.health.hears_master)
-		return "does not hear from a master";
-	if (p->gossip.health.behind_ns > 0 || p->gossip.chosen < s->goal.n)
-		return "is catching up";
-	return NULL;
-}
-
 static bool has_confirmed(const struct stop_wait *s, const struct engine_peer *p)
 {
 	/* The oldest versions do not echo the clock, but they never claim a stop either. */
@@ -72,34 +53,34 @@ static bool has_confirmed(const struct stop_wait *s, const struct engine_peer *p
 	return p->gossip.echo_ns > s->claimed_ns + ECHO_ERROR_NS;
 }
 
-static struct tally count_voters(struct engine *e, const struct paxos_membership *m, int64_t now_ns)
+static struct tally tally_of(struct engine *e, int64_t now_ns)
 {
 	const struct stop_wait *s = &e->stop_wait;
-	struct tally t = {0};
+	struct tally t = {.view = quorum_view_of(e, now_ns)};
 
-	for (uint32_t i = 0; i < m->count; i++) {
-		const struct replica_id id = m->members[i].replica;
-		const struct engine_peer *p = engine_peer(e, id);
-		const char *defect = peer_defect(s, p, now_ns);
-		const size_t used = strlen(t.missing);
+	for (uint32_t i = 0; i < t.view.count; i++) {
+		struct quorum_replica *r = &t.view.replicas[i];
+		const struct engine_peer *p = engine_peer(e, r->id);
 
-		if (!m->members[i].voting || replica_equal(id, e->config.self))
+		if (p == NULL)
 			continue;
-		if (defect == NULL && p->gossip.stop_claimed) {
-			t.yielding += id.n > e->config.self.n;
-			defect = "is stopping";
-		}
-		if (defect == NULL && p->gossip.needs_receiver) {
-			t.isolated++;
-		} else if (defect == NULL) {
-			t.staying++;
-			t.confirmed += has_confirmed(s, p);
-		} else {
-			(void)snprintf(t.missing + used, sizeof(t.missing) - used,
-				       "%sreplica %u %s", used > 0 ? ", " : "", id.n, defect);
-		}
+		r->unreachable |= !p->told;
+		r->behind |= p->gossip.chosen < s->goal.n;
+		r->stopping = p->gossip.stop_claimed;
+		t.unconfirmed |= has_confirmed(s, p) ? 0 : 1u << i;
+		t.yielding |= r->stopping && r->id.n > e->config.self.n ? 1u << i : 0;
 	}
 	return t;
+}
+
+/* Returns whether a quorum would remain if the claims of lower priority were withdrawn. */
+static bool holds_if_others_yield(const struct tally *t, uint32_t voters, uint32_t self)
+{
+	struct quorum_view view = t->view;
+
+	for (uint32_t i = 0; i < view.count; i++)
+		view.replicas[i].stopping &= (t->yielding >> i & 1) == 0;
+	return quorum_judge(&view, voters, self).holds;
 }
 
 bool engine_is_settling(const struct engine *e, int64_t now_ns)
@@ -129,25 +110,28 @@ static enum stop_phase phase_allowed(struct engine *e, const struct paxos_member
 				     int64_t now_ns, char ret_why[TROUBLE_BYTES])
 {
 	const bool has_claimed = e->stop_wait.phase == STOP_CLAIMED;
-	const uint32_t quorum = membership_majority(m);
-	const struct tally t = count_voters(e, m, now_ns);
+	const struct tally t = tally_of(e, now_ns);
+	const uint32_t voters = quorum_view_voters(&t.view, m);
+	const uint32_t self = quorum_set_of(&t.view, e->config.self);
+	const struct quorum_verdict v = quorum_judge(&t.view, voters, self);
 	const uint32_t settling = settling_voter(e, m, now_ns);
 
-	if (!is_voter(m, e->config.self) || (has_claimed && t.confirmed >= quorum))
+	if (!is_voter(m, e->config.self) ||
+	    (has_claimed && quorum_judge(&t.view, voters, self | t.unconfirmed).holds))
 		return STOP_RELEASED;
-	if (!has_claimed && t.staying >= quorum && settling != 0) {
+	if (!has_claimed && v.holds && settling != 0) {
 		(void)snprintf(ret_why, TROUBLE_BYTES,
 			       "shutdown is delayed while clients are connecting to replica %u",
 			       settling);
 		return STOP_WAITING;
 	}
-	if (t.staying + (has_claimed ? t.yielding : 0) >= quorum)
+	if (v.holds || (has_claimed && holds_if_others_yield(&t, voters, self)))
 		return STOP_CLAIMED;
 	(void)snprintf(ret_why, TROUBLE_BYTES,
 		       "shutdown is delayed because the quorum needs this replica: %s",
-		       t.staying + t.isolated >= quorum ? "the other voters do not reach each other"
-		       : t.missing[0] != '\0'           ? t.missing
-							: "the cell has too few voters");
+		       v.links_matter        ? "the other voters do not reach each other"
+		       : v.reason[0] != '\0' ? v.reason
+					     : "the cell has too few voters");
 	return STOP_WAITING;
 }
 
@@ -242,6 +226,7 @@ void stop_wait_tell(const struct engine *e, const struct engine_peer *to, int64_
 	g->stop_asked = e->stop_wait.phase != STOP_NONE;
 	g->stop_claimed = e->stop_wait.phase >= STOP_CLAIMED;
 	g->settling = engine_is_settling(e, now_ns);
+	/* Older versions read this instead of `unheard`. */
 	g->needs_receiver = reached < membership_majority(m);
 }
 

@@ -104,12 +104,6 @@ int64_t disks_slowest_ns(const struct paxos *p, uint32_t answered)
 	return slowest_ns;
 }
 
-bool disk_lags(const struct paxos *p, uint32_t member)
-{
-	return disk_write_ns(p, member) >
-	       time_later(p->config.stall_ns, SLOWER_FACTOR * paxos_quorum_write_ns(p));
-}
-
 bool storage_stalled(const struct paxos *p)
 {
 	const int64_t oldest_ns = write_oldest_ns(p);

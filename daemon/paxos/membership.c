@@ -273,6 +273,13 @@ static bool member_answers(const struct paxos *p, uint32_t member)
 	       (peer->acked_sent_ns != LEASE_NONE && timescale_is_recent(p, peer->heard_ns));
 }
 
+bool paxos_is_followed_by(const struct paxos *p, struct replica_id replica)
+{
+	const uint32_t place = place_find(p, replica);
+
+	return p->role == PAXOS_MASTER && place != MEMBER_NONE && member_answers(p, place);
+}
+
 /* With a short log, even a small lag can require a snapshot, and a restart to install it. */
 static bool member_is_close(const struct paxos *p, uint32_t member)
 {
@@ -307,7 +314,7 @@ bool paxos_change_complete(const struct paxos *p)
 /* Returns NULL, or why the cell would stand still with these members. */
 static const char *change_trouble(const struct paxos *p, const struct paxos_membership *members)
 {
-	uint32_t answering = 0, lagging = 0;
+	uint32_t answering = 0;
 
 	if (membership_difference(&p->history.now, members) > 1)
 		return "only one replica at a time may get or lose its vote";
@@ -320,10 +327,7 @@ static const char *change_trouble(const struct paxos *p, const struct paxos_memb
 
 		if (!m->voting)
 			continue;
-		if (known && member_answers(p, place)) {
-			answering++;
-			lagging += disk_lags(p, place);
-		}
+		answering += known && member_answers(p, place);
 		if (known && p->places.members[place].voting)
 			continue;
 		if (!known || !member_answers(p, place))
@@ -334,12 +338,6 @@ static const char *change_trouble(const struct paxos *p, const struct paxos_memb
 	if (answering < membership_majority(members))
 		return "of those who would vote then, fewer than a majority answer now; remove "
 		       "those who are gone first";
-	/* A member with a hung disk still answers heartbeats, but the election that follows a
-	 * change of voters would wait for that disk. */
-	if (membership_difference(&p->history.now, members) > 0 &&
-	    answering - lagging < membership_majority(members))
-		return "the new quorum would need a slow or hung disk: see `chubby status`, and "
-		       "repair or remove that replica first";
 	return NULL;
 }
 

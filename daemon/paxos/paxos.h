@@ -415,6 +415,8 @@ void paxos_set_peer_write(struct paxos *p, struct replica_id peer, int64_t write
 			  int64_t quorum_write_ns);
 /* Returns the write time of the fastest quorum of active voters; 0 if they are too few. */
 int64_t paxos_quorum_write_ns(const struct paxos *p);
+/* Returns whether this replica is the master, and that one has answered it lately. */
+bool paxos_is_followed_by(const struct paxos *p, struct replica_id replica);
 
 enum paxos_presence {
 	PAXOS_ACTIVE, /* the peer answers and participates; assumed until the host says otherwise */

@@ -644,8 +644,6 @@ void disk_test_if_suspect(struct paxos *p, int64_t master_write_ns);
 /* Returns the longest write time of the voters that have not `answered`. A quorum may need any of
  * them, because a replica with a fast disk may have a faulty network. */
 int64_t disks_slowest_ns(const struct paxos *p, uint32_t answered);
-/* Returns whether a quorum that needs this member's disk would be much slower than now. */
-bool disk_lags(const struct paxos *p, uint32_t member);
 /* Returns whether a write is overdue here, while a quorum of other disks is much faster. */
 bool storage_stalled(const struct paxos *p);
 

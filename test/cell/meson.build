@@ -164,6 +164,7 @@ cell_tests = [
   ['health',           'cell',    300, 'stall_shim'],
   ['process_one',      'cell',    180, ''],
   ['stop_wait',        'cell',    300, 'release stall_shim'],
+  ['quorum',           'cell',    400, 'stall_shim'],
   ['prune',            'cell',    120, 'stall_shim'],
   ['space',            'cell',    240, ''],
   ['history',          'cell',    240, 'examples'],
