@@ -247,6 +247,7 @@ const struct command command_pki = {
 		   "  issue administrator NAME      issue a certificate with full access\n"
 		   "  renew OUT                     replace the key and certificate in OUT\n"
 		   "\n"
+		   "By default, `renew` keeps a lifetime that is longer than 90 days.\n"
 		   "`issue` and `renew` require --pki DIR. `issue` also requires --out OUT,\n"
 		   "a new directory. No running cell is needed. Do not store DIR on the\n"
 		   "cell's machines: anyone who can read it can impersonate any user.\n",

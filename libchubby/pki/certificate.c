@@ -265,6 +265,16 @@ bool certificate_expired(const struct certificate *c)
 	return X509_cmp_current_time(X509_get0_notAfter(c->x509)) <= 0;
 }
 
+int certificate_days(const struct certificate *c)
+{
+	int days = 0, seconds = 0;
+
+	if (ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(c->x509),
+			   X509_get0_notAfter(c->x509)) != 1)
+		return 0;
+	return days;
+}
+
 int64_t certificate_until_unix_ms(const struct certificate *c)
 {
 	struct tm tm;

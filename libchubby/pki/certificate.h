@@ -53,6 +53,8 @@ bool certificate_expired(const struct certificate *c);
 /* Copies the first URI name; false if there is none, or it is too long. */
 bool certificate_uri(const struct certificate *c, char *text, size_t size_bytes);
 int64_t certificate_until_unix_ms(const struct certificate *c);
+/* Returns the number of whole days for which it was issued. */
+int certificate_days(const struct certificate *c);
 
 /* Adds a name. An address is one of IPv4 or IPv6 in digits. */
 bool names_add_uri(GENERAL_NAMES *names, const char *uri);

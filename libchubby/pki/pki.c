@@ -401,6 +401,15 @@ static enum error renew_as(const char *out, const struct authority *a,
 	return e;
 }
 
+static int default_renewal_days(const struct certificate *old)
+{
+	const int days = certificate_days(old);
+
+	if (days > PKI_DAYS_MAX)
+		return PKI_DAYS_MAX;
+	return days > PKI_DAYS_DEFAULT ? days : PKI_DAYS_DEFAULT;
+}
+
 static enum error renew_one(const char *authority, const char *out, int days,
 			    struct pki_made *ret_made, char **ret_trouble)
 {
@@ -411,7 +420,9 @@ static enum error renew_one(const char *authority, const char *out, int days,
 
 	if (e != ERROR_OK)
 		return e;
-	e = authority_of(&a, authority, out, &old, ret_trouble);
+	e = check_days(&days, default_renewal_days(&old), ret_trouble);
+	if (e == ERROR_OK)
+		e = authority_of(&a, authority, out, &old, ret_trouble);
 	if (e == ERROR_OK) {
 		e = renew_as(out, &a, &old, days, like, ret_made, ret_trouble);
 		authority_release(&a);
@@ -425,13 +436,13 @@ enum error pki_renew(const char *authority, const char *out, int days, struct pk
 {
 	char *clients = mem_format("%s/client-port", out), *peers = mem_format("%s/peer-port", out);
 	struct pki_made made;
-	enum error e = check_days(&days, PKI_DAYS_DEFAULT, ret_trouble);
+	enum error e;
 
-	if (e == ERROR_OK && access(clients, F_OK) == 0) {
+	if (access(clients, F_OK) == 0) {
 		e = renew_one(authority, clients, days, &made, ret_trouble);
 		if (e == ERROR_OK)
 			e = renew_one(authority, peers, days, &made, ret_trouble);
-	} else if (e == ERROR_OK) {
+	} else {
 		e = renew_one(authority, out, days, &made, ret_trouble);
 	}
 	free(clients);

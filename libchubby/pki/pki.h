@@ -55,7 +55,8 @@ MUST_USE enum error pki_init(const char *directory, const char *cell, int days,
 MUST_USE enum error pki_issue(const char *authority, const struct pki_subject *subject,
 			      const char *out, struct pki_made *ret_made, char **ret_trouble);
 /* Gives an identity of this authority, or both of a replica, a new key and certificate with the
- * names of the old one, and the authorities that are trusted now. Owner and mode stay. */
+ * names of the old one, and the authorities that are trusted now. Owner and mode stay. If `days` is
+ * 0, the lifetime is the longer of PKI_DAYS_DEFAULT and that of the old certificate. */
 MUST_USE enum error pki_renew(const char *authority, const char *out, int days,
 			      struct pki_made *ret_made, char **ret_trouble);
 

@@ -5,10 +5,12 @@ import json
 import os
 import re
 import shutil
+import ssl
 import stat
 import subprocess
 import tempfile
 import threading
+import time
 
 from lib import cases
 from lib import cell as cells
@@ -263,6 +265,20 @@ def renewal():
         assert mode(d, "r/peer-port/tls.key") == 0o640 and mode(d, "r/peer-port") == 0o750
         assert os.getuid() != 0 or os.stat(f"{d}/r/peer-port/tls.key").st_gid == 1
         assert sorted(os.listdir(f"{d}/r")) == ["client-port", "peer-port"]
+
+
+@case
+def renewal_lifetime() -> None:
+    """renew: the default lifetime is the longer of 90 days and the old one"""
+    with Place() as d:
+        for issued, options, expected in ((730, (), 730), (1, (), 90), (400, ("--days", "7"), 7)):
+            out = f"for-{issued}"
+            pki(d, "issue", "client", "a", "--pki", "ca", "--out", out, "--days", str(issued))
+            for _ in range(2):
+                pki(d, "renew", out, "--pki", "ca", *options)
+                end = re.findall(r"Not After : (.*)", text(d, f"{out}/tls.crt"))[0]
+                days = (ssl.cert_time_to_seconds(end) - time.time()) / 86400
+                assert round(days) == expected, (issued, options, days)
 
 
 @case
