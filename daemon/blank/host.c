@@ -18,6 +18,7 @@
 #include "master/master.h"
 #include "net/net.h"
 #include "replica/common/clock_watch.h"
+#include "replica/report/metrics.h"
 #include "support/service.h"
 #include "web/web.h"
 
@@ -382,6 +383,7 @@ static enum error open_web(struct host *h, char **ret_trouble)
 	h->snapshot = mem_zalloc(sizeof(*h->snapshot));
 	h->snapshot->version = PROJECT_VERSION;
 	h->snapshot->directory = c->data;
+	replica_blank_metrics(&h->snapshot->metrics);
 	snprintf(h->snapshot->cell, sizeof(h->snapshot->cell), "%s", c->new_cell);
 	snprintf(h->snapshot->state, sizeof(h->snapshot->state), "blank");
 	snprintf(h->snapshot->trouble, sizeof(h->snapshot->trouble), CELL_INIT_WAITS "\n");

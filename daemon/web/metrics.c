@@ -1,10 +1,11 @@
 /*
- * /metrics: the Prometheus text format. docs/metrics.md explains each name; no name is ever removed
- * or gets another meaning.
+ * /metrics: the Prometheus text format. This file declares the metrics whose values are in the
+ * snapshot or are read from the machine; the replica publishes all others as a list (metrics.h).
  */
 #include "web/page.h"
 
 #include <dirent.h>
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -32,137 +33,61 @@ __attribute__((format(printf, 2, 3))) static void add(struct buffer *b, const ch
 		return; /* cut short, as page.h says */
 }
 
+/* Omits the brackets and the targets of the Markdown links in `help`. */
 static void add_head(struct buffer *b, const char *name, const char *type, const char *help)
 {
-	add(b, "# HELP chubby_%s %s\n# TYPE chubby_%s %s\n", name, help, name, type);
+	add(b, "# HELP chubby_%s ", name);
+	while (*help != '\0') {
+		const size_t plain = strcspn(help, "[]");
+
+		add(b, "%.*s", (int)plain, help);
+		help += plain;
+		if (*help == ']')
+			help += strcspn(help, ")");
+		if (*help != '\0')
+			help++;
+	}
+	add(b, "\n# TYPE chubby_%s %s\n", name, type);
 }
 
-/* Adds metrics without a label. */
-static void add_single(const struct web_snapshot *s, struct buffer *b)
+static void add_rows(struct buffer *b, const char *prefix, const struct web_metric *rows,
+		     uint32_t count)
 {
-	const struct {
-		const char *name, *type, *help;
-		uint64_t value;
-	} rows[] = {
-		{"healthy", "gauge", "1 while the replica takes part", s->healthy},
-		{"is_master", "gauge", "1 on the master", s->master == s->replica},
-		{"known_master", "gauge",
-		 "number of the master, as far as this replica knows; 0: there is none", s->master},
-		{"epoch", "gauge", "number of the mastership", s->epoch},
-		{"revision", "gauge", "applied commands", s->revision},
-		{"chosen_slot", "gauge", "log slots known as chosen", s->chosen_slot},
-		{"applied_slot", "gauge", "log slots applied", s->applied_slot},
-		{"trimmed_slot", "gauge", "log slots up to here are gone", s->trimmed_slot},
-		{"nodes", "gauge", "files, directories and znodes", s->nodes},
-		{"sessions", "gauge", "sessions", s->sessions},
-		{"znodes", "gauge", "nodes of ZooKeeper's clients, among all nodes", s->znodes},
-		{"guests", "gauge", "sessions of ZooKeeper's clients, among all sessions",
-		 s->guests},
-		{"gateways", "gauge", "gateways that have renewed guests at this master",
-		 s->gateways},
-		{"usage_bytes", "gauge", "size of the state, as it counts toward the capacity",
-		 s->usage_bytes},
-		{"capacity_bytes", "gauge",
-		 "usage at which the cell refuses growth; 0: no limit yet", s->capacity_bytes},
-		{"memory_limit_bytes", "gauge", "memory that this replica may use",
-		 s->memory_limit_bytes},
-		{"disk_limit_bytes", "gauge", "free disk space plus this replica's own files",
-		 s->disk_limit_bytes},
-		{"replica_capacity_bytes", "gauge",
-		 "capacity that this replica's memory and disk support", s->replica_capacity_bytes},
-		{"pending_calls", "gauge", "calls that wait for the log", s->pending_calls},
-		{"held_calls", "gauge", "calls that wait for an event", s->held_calls},
-		{"streams", "gauge", "open session streams", s->streams},
-		{"requests_total", "counter", "client requests", s->requests},
-		{"replies_total", "counter", "answers to clients", s->replies},
-		{"pushes_total", "counter", "pushes to clients", s->pushes},
-		{"malformed_total", "counter", "requests refused as malformed", s->malformed},
-		{"log_commits_total", "counter", "log transactions", s->log_commits},
-		{"log_rows_total", "counter", "log rows written", s->log_rows},
-		{"log_bytes_total", "counter", "bytes of values logged", s->log_bytes},
-		{"state_commits_total", "counter", "state transactions", s->state_commits},
-		{"state_rows_total", "counter", "state rows written", s->state_rows},
-		{"state_bytes_total", "counter", "bytes of state rows written", s->state_bytes},
-		{"promise_syncs_total", "counter", "syncs of the promise file", s->promise_syncs},
-		{"backup_last_success_timestamp_seconds", "gauge",
-		 "when the last good backup by the clock was made; 0: there is none",
-		 (uint64_t)s->backup_unix_ms / 1000},
-		{"backup_last_size_bytes", "gauge", "its size", s->backup_bytes},
-		{"backup_failures_total", "counter", "backups by the clock that failed",
-		 s->backup_failures},
-		{"limited_sessions_total", "counter",
-		 "sessions refused since their client has too many", s->limited_sessions},
-		{"limited_new_sessions_total", "counter",
-		 "sessions refused since their client opens too many in a second",
-		 s->limited_new_sessions},
-		{"limited_handles_total", "counter",
-		 "opens refused since their client has too many handles", s->limited_handles},
-		{"limited_calls_total", "counter",
-		 "calls refused since their client has too many under way", s->limited_calls},
-		{"audit_lines_total", "counter", "lines for the audit log", s->audit_lines},
-		{"audit_dropped_total", "counter", "lines that the audit log lacks",
-		 s->audit_dropped},
-		{"damage_set_aside", "gauge", "directories of damaged files that were replaced",
-		 s->damage_set_aside},
-		{"log_damaged", "gauge", "1 when the log was found damaged while the replica runs",
-		 s->log_damaged},
-		{"states_differ", "gauge",
-		 "1 while this replica's state differs from another's, and no majority "
-		 "agrees on a state",
-		 s->states_differ},
-		{"scrub_rounds_total", "counter", "times that all stored rows were read again",
-		 s->scrub_rounds},
-		{"peer_frames_sent_total", "counter", "frames to peers", s->peer_frames_sent},
-		{"peer_frames_received_total", "counter", "frames from peers",
-		 s->peer_frames_received},
-		{"peer_bytes_sent_total", "counter", "bytes to peers", s->peer_bytes_sent},
-		{"tls_connections", "gauge", "clients' connections over TLS", s->tls_connections},
-		{"tls_handshakes_total", "counter", "connections that clients opened over TLS",
-		 s->tls_handshakes},
-		{"tls_handshakes_failed_total", "counter", "attempts that led to none",
-		 s->tls_failed_handshakes},
-		{"tls_slowed_total", "counter", "times that a client asked faster than one may",
-		 s->tls_slowed},
-		{"tls_closed_total", "counter",
-		 "connections closed since their client had too many, or only reset streams",
-		 s->tls_closed},
-		{"failures_tolerated", "gauge",
-		 "so many more replicas may fail before the cell stops", s->tolerates},
-		{"cached_copies", "gauge", "copies that clients may have in their caches",
-		 s->cached_copies},
-		{"cache_leases_total", "counter", "cache leases given or extended",
-		 s->cache_leases},
-		{"invalidations_total", "counter", "copies that were made invalid",
-		 s->invalidations},
-		{"changes_waiting", "gauge", "entries that wait for readers", s->changes_waiting},
-		{"changes_waited_total", "counter", "changes that had to wait for readers",
-		 s->changes_waited},
-		{"locks_held", "gauge", "locks that somebody holds", s->locks_held},
-		{"lock_waiters", "gauge", "clients that wait for a lock", s->lock_waiters},
-		{"lock_grants_total", "counter", "acquisitions, counted by the master",
-		 s->lock_grants},
-		{"locks_lost_total", "counter",
-		 "locks taken from sessions that failed, or by an operator", s->locks_lost},
-		{"claims", "gauge", "claims that hold or wait for a lock", s->claims},
-		{"claims_expired_total", "counter", "claims that expired while holding a lock",
-		 s->claims_expired},
-		{"claim_next_expiry_seconds", "gauge", "shortest remaining time of a claim",
-		 s->claim_next_expiry_s},
-		{"history_holds", "gauge", "ended holds in the history of locks", s->history_holds},
-		{"history_bytes", "gauge", "size of the history of locks", s->history_bytes},
-		{"history_limit_bytes", "gauge", "size at which the history drops its oldest holds",
-		 s->history_limit_bytes},
-		{"sessions_expired_total", "counter", "sessions whose client was silent",
-		 s->sessions_expired},
-		{"sessions_died_total", "counter", "sessions whose process was reported dead",
-		 s->sessions_died},
-		{"elections_total", "counter", "masterships that began", s->elections},
-	};
+	for (uint32_t i = 0; i < count; i++) {
+		const struct web_metric *m = &rows[i];
+		const bool has_labels = m->labels[0] != '\0';
+		char name[64];
 
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-		add(b, "# HELP chubby_%s %s\n# TYPE chubby_%s %s\nchubby_%s %llu\n", rows[i].name,
-		    rows[i].help, rows[i].name, rows[i].type, rows[i].name,
-		    (unsigned long long)rows[i].value);
+		snprintf(name, sizeof(name), "%s%s", prefix, m->name);
+		if (i == 0 || strcmp(m->name, rows[i - 1].name) != 0)
+			add_head(b, name, m->type, m->help);
+		add(b, "chubby_%s%s%s%s ", name, has_labels ? "{" : "", m->labels,
+		    has_labels ? "}" : "");
+		if (isinf(m->value))
+			add(b, "+Inf\n");
+		else
+			add(b, "%.16g\n", m->value);
+	}
+}
+
+/* Revisions can exceed the precision of a double, so these values remain integers. */
+static void gauge(struct buffer *b, const char *name, const char *help, uint64_t value)
+{
+	add_head(b, name, "gauge", help);
+	add(b, "chubby_%s %llu\n", name, (unsigned long long)value);
+}
+
+static void counter(struct buffer *b, const char *name, const char *help, uint64_t value)
+{
+	add_head(b, name, "counter", help);
+	add(b, "chubby_%s %llu\n", name, (unsigned long long)value);
+}
+
+/* Begins a gauge whose lines the caller adds, and returns its name. */
+static const char *begin_gauge(struct buffer *b, const char *name, const char *help)
+{
+	add_head(b, name, "gauge", help);
+	return name;
 }
 
 static double seconds(int64_t ns)
@@ -189,68 +114,131 @@ static void add_histogram_lines(struct buffer *b, const char *name, const char *
 	add(b, "chubby_%s_count%s%s%s %llu\n", name, left, labels, right, count);
 }
 
-static void add_histogram(struct buffer *b, const char *name, const char *help,
-			  const struct histogram *h)
+static void histogram(struct buffer *b, const char *name, const char *help,
+		      const struct histogram *h)
 {
 	add_head(b, name, "histogram", help);
 	add_histogram_lines(b, name, "", h);
 }
 
-static void add_histograms(const struct web_times *t, struct buffer *b)
+/* Manual: Cell health. */
+static void add_health(const struct web_snapshot *s, struct buffer *b)
 {
-	add_histogram(b, "commit_seconds",
-		      "from a proposal of the master until its entry was applied", &t->commit);
-	add_histogram(b, "log_sync_seconds", "until a write to the log was durable on this disk",
-		      &t->log_sync);
-	add_histogram(b, "lock_wait_seconds",
-		      "how long clients waited in a queue before they got a lock; by the master",
-		      &t->lock_wait);
-	add_histogram(b, "loop_turn_seconds",
-		      "iterations of the replica's event loop, without waiting", &t->turn);
+	const char *name = begin_gauge(
+		b, "info", "Always 1. The labels give the cell, the replica and the version.");
+
+	add(b, "chubby_%s{cell=\"%s\",replica=\"%u\",version=\"%s\"} 1\n", name, s->cell,
+	    s->replica, s->version);
+	gauge(b, "healthy",
+	      "1 while the replica participates in the cell and its event loop is responsive. Unlike `/healthz`, it stays 1 if the replica is partitioned or its disk hangs; `chubby_ready` is 0 in those cases.",
+	      s->healthy);
+	gauge(b, "ready",
+	      "1 while [`/readyz`](operations.md#load-balancers-probes-and-grpcurl) returns 200.",
+	      s->healthy && s->why_unready == NULL);
+	gauge(b, "is_master", "1 on the master.", s->master == s->replica);
+	gauge(b, "known_master",
+	      "ID of the master according to this replica. If it is 0 on all replicas, the cell is unavailable.",
+	      s->master);
+	gauge(b, "epoch",
+	      "The current epoch, which increases with each new master, like a term in Raft.",
+	      s->epoch);
+	gauge(b, "failures_tolerated",
+	      "How many more replicas can fail without loss of quorum. The master's value is the most accurate.",
+	      s->tolerates);
+	name = begin_gauge(
+		b, "commit_stalled",
+		"1 while this replica observes that the cell is [not committing](alerts.md#chubbynotcommitting). The `cause` label is the likely cause, or `none`. The `suspect` label is the replica to examine, or 0.");
+	add(b, "chubby_%s{cause=\"%s\",suspect=\"%u\"} %d\n", name,
+	    s->stall.cause != NULL ? s->stall.cause : "none", s->stall.suspect,
+	    s->stall.cause != NULL);
+	name = begin_gauge(b, "commit_stall_seconds", "Duration of the current stall, or 0.");
+	add(b, "chubby_%s %.3f\n", name, seconds(s->stall.lasted_ns));
 }
 
-/* Adds metrics for each other replica, with its number as the label. */
+enum peer_value { PEER_UP, PEER_VOTING, PEER_LAG, PEER_SILENCE, PEER_ROUND_TRIP };
+
+/* Adds a line for each other replica, with its number as the label. */
+static void peer_gauge(struct buffer *b, const char *name, const char *help,
+		       const struct web_snapshot *s, enum peer_value which)
+{
+	add_head(b, name, "gauge", help);
+	for (uint32_t i = 0; i < s->member_count; i++) {
+		const struct web_member *m = &s->members[i];
+		const double values[] = {
+			[PEER_UP] = m->takes_part,
+			[PEER_VOTING] = m->voting,
+			[PEER_LAG] = (double)m->lag_slots,
+			[PEER_SILENCE] = m->silent_ns < 0 ? -1 : seconds(m->silent_ns),
+			[PEER_ROUND_TRIP] = seconds(m->round_trip_ns),
+		};
+
+		if (m->replica != s->replica)
+			add(b, "chubby_%s{peer=\"%u\"} %.15g\n", name, m->replica, values[which]);
+	}
+}
+
+/* Manual: Other replicas. */
 static void add_peers(const struct web_snapshot *s, struct buffer *b)
 {
-	const struct {
-		const char *name, *help;
-	} rows[] = {
-		{"peer_up", "1 while that replica takes part, as far as this one knows"},
-		{"peer_voting", "1 for members that vote"},
-		{"peer_lag_slots", "slots of the log that it is behind this replica"},
-		{"peer_silent_seconds", "since this replica heard of it last; -1: never"},
-		{"peer_round_trip_seconds", "to that replica and back; 0: not known"},
-	};
-
-	for (size_t row = 0; row < sizeof(rows) / sizeof(rows[0]); row++) {
-		add_head(b, rows[row].name, "gauge", rows[row].help);
-		for (uint32_t i = 0; i < s->member_count; i++) {
-			const struct web_member *m = &s->members[i];
-			const double values[] = {
-				m->takes_part,
-				m->voting,
-				(double)m->lag_slots,
-				m->silent_ns < 0 ? -1 : seconds(m->silent_ns),
-				seconds(m->round_trip_ns),
-			};
-
-			if (m->replica != s->replica)
-				add(b, "chubby_%s{peer=\"%u\"} %.15g\n", rows[row].name, m->replica,
-				    values[row]);
-		}
-	}
+	peer_gauge(b, "peer_up", "1 while the peer participates in the cell.", s, PEER_UP);
+	peer_gauge(b, "peer_voting",
+		   "1 if the peer votes. A new replica starts voting once it has caught up.", s,
+		   PEER_VOTING);
+	peer_gauge(
+		b, "peer_lag_slots",
+		"The peer's replication lag in log entries, as of half a second ago. A few hundred is normal under load.",
+		s, PEER_LAG);
+	peer_gauge(b, "peer_silent_seconds",
+		   "Time since the last message from the peer, or -1 if there has been none.", s,
+		   PEER_SILENCE);
+	peer_gauge(b, "peer_round_trip_seconds",
+		   "Minimum round-trip time over the last three seconds, or 0 if unknown.", s,
+		   PEER_ROUND_TRIP);
 }
 
-static void add_refusals(const struct web_snapshot *s, struct buffer *b)
+/* Manual: Locks and clients. */
+static void add_locks(const struct web_snapshot *s, struct buffer *b)
 {
-	add_head(b, "refusals_total", "counter", "answers to clients other than success");
-	for (int i = 1; i < WEB_REASONS_MAX; i++) {
-		const char *name = error_name((enum error)i);
+	gauge(b, "locks_held", "Locks currently held.", s->locks_held);
+	gauge(b, "lock_waiters", "Clients waiting for a lock.", s->lock_waiters);
+	histogram(b, "lock_wait_seconds",
+		  "Histogram of wait times for acquisitions that had to queue (master only).",
+		  &s->times.lock_wait);
+	gauge(b, "claims",
+	      "[Claims](claims.md) that hold or wait for a lock. They do not count as sessions.",
+	      s->claims);
+	gauge(b, "sessions", "Open sessions.", s->sessions);
+	gauge(b, "nodes", "Files, directories and ZooKeeper nodes (znodes).", s->nodes);
+	gauge(b, "znodes", "[ZooKeeper](zookeeper.md) nodes.", s->znodes);
+	gauge(b, "guests", "ZooKeeper client sessions.", s->guests);
+	counter(b, "requests_total", "Client requests.", s->requests);
+}
 
-		if (strcmp(name, "UNKNOWN") != 0)
-			add(b, "chubby_refusals_total{reason=\"%s\"} %llu\n", name,
-			    (unsigned long long)s->refusals[i]);
-	}
+/* Manual: Latency and clocks. */
+static void add_latencies(const struct web_snapshot *s, struct buffer *b)
+{
+	const char *name;
+
+	histogram(
+		b, "commit_seconds",
+		"Histogram of commit latency, from proposing a log entry to applying it (master only).",
+		&s->times.commit);
+	histogram(b, "log_sync_seconds",
+		  "Histogram of the time to make a log write durable on this replica's disk.",
+		  &s->times.log_sync);
+	histogram(b, "loop_turn_seconds",
+		  "Histogram of event loop iteration times. A long iteration delays all responses.",
+		  &s->times.turn);
+	name = begin_gauge(b, "wall_clock_seconds", "This machine's wall clock, as Unix time.");
+	add(b, "chubby_%s %.3f\n", name, (double)clock_wall_unix_ms() / 1000);
+}
+
+/* Manual: The replicated log. */
+static void add_log(const struct web_snapshot *s, struct buffer *b)
+{
+	gauge(b, "revision", "Revision number of the last applied command.", s->revision);
+	gauge(b, "chosen_slot", "Log position up to which entries have been committed.",
+	      s->chosen_slot);
 }
 
 static unsigned count_open_files(void)
@@ -266,103 +254,70 @@ static unsigned count_open_files(void)
 	return count > 3 ? count - 3 : 0; /* ".", "..", and the one for this directory */
 }
 
-static void add_files(struct buffer *b, const char *name, const char *limit_name)
+/* Manual: Disk, files, certificates. */
+static void add_storage(const struct web_snapshot *s, struct buffer *b)
 {
-	struct rlimit files;
+	const char *name;
 
-	if (getrlimit(RLIMIT_NOFILE, &files) != 0)
+	gauge(b, "usage_bytes", "Size of the cell's state, as it counts toward the capacity.",
+	      s->usage_bytes);
+	gauge(b, "capacity_bytes",
+	      "The cell's [capacity](sizing.md#capacity), or 0 if no limit applies yet.",
+	      s->capacity_bytes);
+	gauge(b, "backup_last_success_timestamp_seconds",
+	      "Unix time of the last successful [scheduled backup](backup.md#scheduled-backups), or 0 if there is none.",
+	      (uint64_t)s->backup_unix_ms / 1000);
+	gauge(b, "backup_last_size_bytes", "Size of the last successful scheduled backup.",
+	      s->backup_bytes);
+	if (!s->encrypted)
 		return;
-	add_head(b, name, "gauge", "file descriptors in use");
-	add(b, "chubby_%s %u\n", name, count_open_files());
-	add_head(b, limit_name, "gauge", "so many there may be");
-	add(b, "chubby_%s %llu\n", limit_name, (unsigned long long)files.rlim_cur);
+	name = begin_gauge(
+		b, "certificate_expires_seconds",
+		"Time until the certificate expires. The `port` label is `clients` or `peers`. Exported only with TLS.");
+	add(b, "chubby_%s{port=\"clients\"} %lld\n", name, (long long)s->client_certificate_left_s);
+	add(b, "chubby_%s{port=\"peers\"} %lld\n", name, (long long)s->peer_certificate_left_s);
 }
 
-/* Adds metrics of the machine. They are read here, on the web's thread, so that a file system that
- * hangs does not block the replica. */
+/* These values are read on the web's thread, so a file system that hangs does not block the
+ * replica. */
 static void add_machine(const struct web_snapshot *s, struct buffer *b)
 {
 	struct statvfs disk;
+	struct rlimit files;
 
-	add_head(b, "wall_clock_seconds", "gauge", "the time on this machine, since 1970");
-	add(b, "chubby_wall_clock_seconds %.3f\n", (double)clock_wall_unix_ms() / 1000);
-	add_head(b, "clock_rate_ppm", "gauge",
-		 "how much faster the system's clock runs than the counter that measures leases");
-	add(b, "chubby_clock_rate_ppm %lld\n", (long long)s->clock_rate_ppm);
-	add_head(b, "loop_longest_seconds", "gauge",
-		 "by how much the replica was late in hearing the others, at most, in the last "
-		 "minute");
-	add(b, "chubby_loop_longest_seconds %.6f\n", seconds(s->longest_turn_ns));
-	add_head(b, "lease_seconds", "gauge", "how long a master here leads without an answer");
-	add(b, "chubby_lease_seconds %.3f\n", seconds(s->lease_ns));
-	add_head(b, "current_lease_seconds", "gauge",
-		 "the master's current lease, which grows while replicas answer each other late");
-	add(b, "chubby_current_lease_seconds %.3f\n", seconds(s->current_lease_ns));
 	if (s->directory != NULL && statvfs(s->directory, &disk) == 0) {
-		add_head(b, "disk_free_bytes", "gauge", "what this replica can still write");
-		add(b, "chubby_disk_free_bytes %llu\n",
-		    (unsigned long long)disk.f_bavail * disk.f_frsize);
-		add_head(b, "disk_size_bytes", "gauge", "of the file system with its data");
-		add(b, "chubby_disk_size_bytes %llu\n",
-		    (unsigned long long)disk.f_blocks * disk.f_frsize);
+		gauge(b, "disk_free_bytes", "Free space on the data directory's file system.",
+		      (uint64_t)disk.f_bavail * disk.f_frsize);
+		gauge(b, "disk_size_bytes", "Total size of the data directory's file system.",
+		      (uint64_t)disk.f_blocks * disk.f_frsize);
 	}
-	add_files(b, "open_files", "open_files_limit");
-}
-
-static void add_progress(const struct web_snapshot *s, struct buffer *b)
-{
-	add_head(b, "ready", "gauge",
-		 "1 while the replica votes, is caught up and hears from a master");
-	add(b, "chubby_ready %d\n", s->healthy && s->why_unready == NULL);
-	add_head(b, "commit_stalled", "gauge",
-		 "1 while the cell is not committing, with the likely cause and replica");
-	add(b, "chubby_commit_stalled{cause=\"%s\",suspect=\"%u\"} %d\n",
-	    s->stall.cause != NULL ? s->stall.cause : "none", s->stall.suspect,
-	    s->stall.cause != NULL);
-	add_head(b, "commit_stall_seconds", "gauge", "how long the cell has not been committing");
-	add(b, "chubby_commit_stall_seconds %.3f\n", seconds(s->stall.lasted_ns));
-	add_head(b, "disk_write_seconds", "gauge", "how long a durable write currently takes");
-	add(b, "chubby_disk_write_seconds %.6f\n", seconds(s->disk_write_ns));
+	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+		gauge(b, "open_files", "Open file descriptors.", count_open_files());
+		gauge(b, "open_files_limit", "Maximum number of open file descriptors.",
+		      files.rlim_cur);
+	}
 }
 
 void page_metrics(const struct web_snapshot *s, struct buffer *b)
 {
-	add_single(s, b);
-	add_head(b, "issuer_broken", "gauge", "1 if a canary certificate is untrusted or expired");
-	add(b, "chubby_issuer_broken %d\n", s->issuer_broken);
-	if (s->encrypted) {
-		add_head(b, "certificate_expires_seconds", "gauge",
-			 "time until the certificate expires");
-		add(b,
-		    "chubby_certificate_expires_seconds{port=\"clients\"} %lld\n"
-		    "chubby_certificate_expires_seconds{port=\"peers\"} %lld\n",
-		    (long long)s->client_certificate_left_s, (long long)s->peer_certificate_left_s);
-	}
-	add_head(b, "info", "gauge", "who this is");
-	add(b, "chubby_info{cell=\"%s\",replica=\"%u\",version=\"%s\"} 1\n", s->cell, s->replica,
-	    s->version);
-	add_histograms(&s->times, b);
+	add_health(s, b);
 	add_peers(s, b);
-	add_progress(s, b);
-	add_refusals(s, b);
+	add_locks(s, b);
+	add_latencies(s, b);
+	add_log(s, b);
+	add_storage(s, b);
 	add_machine(s, b);
+	add_rows(b, "", s->metrics.rows, s->metrics.count);
 }
 
 void page_gateway_metrics(const struct web_gateway *g, struct buffer *b)
 {
-	add_head(b, "gateway_ready", "gauge", "1 while the gateway serves, and reaches a master");
-	add(b, "chubby_gateway_ready %d\n", g->trouble[0] == '\0');
-	for (uint32_t i = 0; i < g->metric_count; i++) {
-		const struct web_metric *m = &g->metrics[i];
-		const bool has_labels = m->labels[0] != '\0';
-		char name[64];
+	struct rlimit files;
 
-		snprintf(name, sizeof(name), "gateway_%s", m->name);
-		if (i == 0 || strcmp(m->name, g->metrics[i - 1].name) != 0)
-			add_head(b, name, m->type, m->help);
-		add(b, "chubby_%s%s%s%s %.15g\n", name, has_labels ? "{" : "", m->labels,
-		    has_labels ? "}" : "", m->value);
-	}
+	gauge(b, "gateway_ready",
+	      "1 while the gateway is serving and its own session with the cell has a valid lease.",
+	      g->trouble[0] == '\0');
+	add_rows(b, "gateway_", g->metrics, g->metric_count);
 	for (uint32_t i = 0; i < g->histogram_count; i++) {
 		const struct web_histogram *h = &g->histograms[i];
 		char name[64];
@@ -372,9 +327,13 @@ void page_gateway_metrics(const struct web_gateway *g, struct buffer *b)
 			add_head(b, name, "histogram", h->help);
 		add_histogram_lines(b, name, h->labels, &h->values);
 	}
-	add_head(b, "gateway_request_seconds", "summary", "from a request until its answer");
+	add_head(b, "gateway_request_seconds", "summary", "Request latency.");
 	add(b,
 	    "chubby_gateway_request_seconds_sum %.6f\nchubby_gateway_request_seconds_count %llu\n",
 	    seconds((int64_t)g->requests_ns), (unsigned long long)g->requests);
-	add_files(b, "gateway_open_files", "gateway_open_files_limit");
+	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+		gauge(b, "gateway_open_files", "Open file descriptors.", count_open_files());
+		gauge(b, "gateway_open_files_limit", "Maximum number of open file descriptors.",
+		      files.rlim_cur);
+	}
 }

@@ -27,6 +27,7 @@
 #include "base/error.h"
 #include "support/histogram.h"
 #include "base/ids.h"
+#include "web/metrics.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -80,29 +81,17 @@ struct web_snapshot {
 	/* Further reasons against /healthz and /readyz; constants. NULL: there is none. */
 	const char *why_unhealthy, *why_unready;
 	struct web_stall stall;
-	int64_t disk_write_ns;
 	char trouble[512];
-	uint64_t epoch, revision, chosen_slot, applied_slot, trimmed_slot;
-	uint64_t nodes, sessions, handles, pending_calls, held_calls;
-	uint64_t znodes, guests, gateways;
+	uint64_t epoch, revision, chosen_slot;
+	uint64_t nodes, sessions, znodes, guests;
 	uint64_t usage_bytes, capacity_bytes; /* of the cell */
-	uint64_t memory_limit_bytes, disk_limit_bytes, replica_capacity_bytes;
-	uint64_t requests, replies, pushes, malformed, streams;
-	uint64_t log_commits, log_rows, log_bytes, promise_syncs;
-	uint64_t state_commits, state_rows, state_bytes;
-	uint64_t damage_set_aside, log_damaged, states_differ, scrub_rounds;
-	uint64_t peer_frames_sent, peer_frames_received, peer_bytes_sent;
-	uint64_t tls_connections, tls_handshakes, tls_failed_handshakes, tls_slowed, tls_closed;
+	uint64_t requests;
 	int64_t backup_unix_ms; /* time of the last good scheduled backup; 0: none */
-	uint64_t backup_bytes, backup_failures;
+	uint64_t backup_bytes;
 	int64_t backup_every_s; /* 0: this replica has no schedule */
 	bool backup_failing;    /* the latest attempt failed */
 	uint64_t applied_entries;
-	uint64_t audit_lines, audit_dropped;
-	uint64_t limited_sessions, limited_new_sessions, limited_handles, limited_calls;
-	uint64_t history_holds, history_bytes, history_limit_bytes;
-	uint64_t cached_copies, cache_leases, invalidations, changes_waiting, changes_waited;
-	bool encrypted, issuer_broken;
+	bool encrypted;
 	int64_t client_certificate_left_s, peer_certificate_left_s; /* time until they expire */
 	/* Clock_now_ns() at that moment. */
 	int64_t published_ns;
@@ -110,14 +99,8 @@ struct web_snapshot {
 	uint32_t tolerates; /* number of further replicas that may fail */
 	uint32_t member_count;
 	struct web_member members[MEMBERS_MAX];
-	uint64_t locks_held, lock_waiters, lock_grants, locks_lost, sessions_expired, elections;
-	uint64_t sessions_died;
-	uint64_t claims, claims_expired, claim_next_expiry_s;
-	int64_t longest_turn_ns; /* longest turn of the loop in the last minute */
-	int64_t lease_ns;        /* lease of a master here */
-	int64_t current_lease_ns;
-	int64_t clock_rate_ppm; /* how much faster the system's clock ran than the counter */
-	uint64_t refusals[WEB_REASONS_MAX]; /* by enum error */
+	uint64_t locks_held, lock_waiters, claims;
+	struct web_metric_list metrics; /* those that only /metrics shows */
 	struct web_times times;
 	uint64_t event_count; /* number of all events; `events` is a ring with the newest ones */
 	struct web_event events[WEB_EVENTS_MAX];
@@ -125,13 +108,6 @@ struct web_snapshot {
 
 #define WEB_METRICS_MAX 64
 #define WEB_HISTOGRAMS_MAX 4
-
-/* One line of /metrics. Lines of one name follow each other. */
-struct web_metric {
-	const char *name, *type, *help; /* constants; the name is without "chubby_gateway_" */
-	char labels[112];               /* such as reason="limit"; may be empty */
-	double value;
-};
 
 /* One histogram of /metrics. Histograms of one name follow each other. */
 struct web_histogram {

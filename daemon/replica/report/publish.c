@@ -8,6 +8,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "replica/report/metrics.h"
 #include "wire/path.h"
 #include "replica/report/board_lookup.h"
 
@@ -163,7 +164,6 @@ static void text_keep(char *to, size_t size, struct bytes from)
 
 static void publish_certificates(const struct replica *r, struct web_snapshot *s)
 {
-	s->issuer_broken = net_issuer_is_broken(r->net);
 	s->encrypted = net_certificate_ends(r->net, false, &s->client_certificate_left_s) &&
 		       net_certificate_ends(r->net, true, &s->peer_certificate_left_s);
 }
@@ -173,7 +173,6 @@ static void publish_health(const struct replica *r, const struct wire_stall *sta
 {
 	s->why_unhealthy = engine_why_unhealthy(r->engine);
 	s->why_unready = engine_why_unready(r->engine, clock_now_ns());
-	s->disk_write_ns = r->slow.disk_watch.write_ns;
 	if (stall->cause == WIRE_STALL_NONE)
 		return;
 	s->stall.cause = wire_stall_name(stall->cause);
@@ -185,13 +184,9 @@ static void publish_health(const struct replica *r, const struct wire_stall *sta
 static void publish_capacity(const struct replica *r, struct web_snapshot *s)
 {
 	const struct cell_space space = cell_space(engine_cell(r->engine));
-	const struct wire_resources *own = &r->resources.latest;
 
 	s->usage_bytes = space.usage_bytes;
 	s->capacity_bytes = space.capacity_bytes;
-	s->memory_limit_bytes = own->memory_limit_bytes;
-	s->disk_limit_bytes = own->disk_limit_bytes;
-	s->replica_capacity_bytes = wire_resources_capacity(own);
 }
 
 /* Shows the members as `chubby status` does. */
@@ -236,80 +231,21 @@ static void publish_meters(const struct replica *r, const struct store_counters 
 	const struct meters *m = r->meters;
 	const struct cell *cell = engine_cell(r->engine);
 	struct cell_lock_totals locks = cell_lock_totals(cell);
-	const struct session *next = cell_claim_earliest(cell);
-	const int64_t next_ms = next != NULL
-					? next->claim->deadline_ms - cell_meta(cell)->claim_clock_ms
-					: 0;
 
 	s->locks_held = locks.held;
 	s->lock_waiters = locks.waiters;
-	s->history_holds = cell_history_totals(cell).holds;
-	s->history_bytes = cell_history_totals(cell).size_bytes;
-	s->history_limit_bytes = cell_history_limits(cell).size_bytes;
 	s->applied_entries = m->entries;
-	s->lock_grants = m->grants;
-	s->locks_lost = m->locks_lost;
-	s->sessions_expired = m->sessions_expired;
-	s->sessions_died = m->sessions_died;
 	s->claims = cell_claim_count(cell);
-	s->claims_expired = m->claims_expired;
-	s->claim_next_expiry_s = next_ms > 0 ? (uint64_t)(next_ms + 999) / 1000 : 0;
-	s->elections = m->elections;
-	s->longest_turn_ns = slow_longest_turn_ns(r);
-	s->lease_ns = r->config->lease_ms * NS_PER_MS;
-	s->current_lease_ns = paxos_lease_ns(engine_paxos(r->engine));
-	s->clock_rate_ppm = clock_watch_rate_ppm(&r->clock_watch);
 	s->times = m->times;
 	s->times.log_sync = disk->log_sync;
 	s->event_count = m->event_count;
-	memcpy(s->refusals, m->refusals, sizeof(s->refusals));
 	memcpy(s->events, m->events, sizeof(s->events));
-}
-
-static void publish_counts(const struct master_counters *calls, const struct net_counters *traffic,
-			   const struct store_counters *disk, struct web_snapshot *s)
-{
-	s->handles = calls->handles;
-	s->pending_calls = calls->pending;
-	s->held_calls = calls->held;
-	s->requests = traffic->requests;
-	s->replies = traffic->replies;
-	s->pushes = traffic->pushes;
-	s->malformed = traffic->malformed;
-	s->streams = traffic->streams_open;
-	s->peer_frames_sent = traffic->peer_frames_sent;
-	s->peer_frames_received = traffic->peer_frames_received;
-	s->peer_bytes_sent = traffic->peer_bytes_sent;
-	s->tls_connections = traffic->tls_connections;
-	s->tls_handshakes = traffic->tls_handshakes;
-	s->tls_failed_handshakes = traffic->tls_failed_handshakes;
-	s->tls_slowed = traffic->tls_slowed;
-	s->tls_closed = traffic->tls_closed;
-	s->trimmed_slot = disk->trimmed.n;
-	s->log_commits = disk->log_commits;
-	s->log_rows = disk->log_rows;
-	s->log_bytes = disk->log_bytes;
-	s->state_commits = disk->state_commits;
-	s->state_rows = disk->state_rows;
-	s->state_bytes = disk->state_bytes;
-	s->promise_syncs = disk->promise_syncs;
-	s->limited_sessions = calls->limited_sessions;
-	s->limited_new_sessions = calls->limited_new_sessions;
-	s->limited_handles = calls->limited_handles;
-	s->cached_copies = calls->cached_copies;
-	s->cache_leases = calls->cache_leases;
-	s->invalidations = calls->invalidations;
-	s->changes_waiting = calls->changes_waiting;
-	s->changes_waited = calls->changes_waited;
-	s->limited_calls = calls->limited_calls;
-	s->scrub_rounds = disk->scrub_rounds;
 }
 
 void replica_publish(struct replica *r)
 {
 	const struct paxos *paxos = engine_paxos(r->engine);
 	const struct cell *cell = engine_cell(r->engine);
-	struct master_counters calls;
 	struct store_counters disk;
 	struct net_counters traffic;
 	const char *notice;
@@ -319,7 +255,6 @@ void replica_publish(struct replica *r)
 		.epoch = cell_meta(cell)->epoch.n,
 		.revision = cell_meta(cell)->revision.n,
 		.chosen_slot = paxos_chosen(paxos).n,
-		.applied_slot = engine_applied(r->engine).n,
 		.nodes = cell_node_count(cell),
 		.sessions = cell_session_count(cell),
 		.znodes = cell_znode_count(cell),
@@ -333,38 +268,27 @@ void replica_publish(struct replica *r)
 	if (r->web == NULL)
 		return;
 	notice = engine_notice(r->engine);
-	master_counters(engine_master(r->engine), &calls);
-	s.gateways = master_gateway_count(engine_master(r->engine));
 	store_counters(r->store, &disk);
 	net_counters(r->net, &traffic);
 	snprintf(s.cell, sizeof(s.cell), "%s", r->identity->cell_name);
 	snprintf(s.state, sizeof(s.state), "%s", state_name(engine_state(r->engine)));
 	snprintf(s.trouble, sizeof(s.trouble), "%s", notice != NULL ? notice : "");
-	publish_counts(&calls, &traffic, &disk, &s);
-	if (r->audit != NULL) {
-		struct audit_counters audit = audit_counters(r->audit);
-
-		s.audit_lines = audit.lines;
-		s.audit_dropped = audit.dropped + calls.audit_records_lost;
-	}
+	s.requests = traffic.requests;
 	if (r->backups != NULL) {
 		struct backup_figures backups = backups_figures(r->backups);
 
 		s.backup_unix_ms = backups.good_unix_ms;
 		s.backup_bytes = backups.good_bytes;
-		s.backup_failures = backups.failures;
 		s.backup_failing = backups.failures_now > 0;
 		if (r->config->backup_directory != NULL)
 			s.backup_every_s = r->config->backup_every_s;
 	}
 	publish_certificates(r, &s);
 	publish_capacity(r, &s);
-	s.damage_set_aside = r->damage_set_aside;
-	s.log_damaged = r->log_damaged;
-	s.states_differ = engine_is_split(r->engine);
 	publish_members(r, &s);
 	meters_master(r->meters, (struct replica_id){s.master});
 	publish_meters(r, &disk, &s);
+	replica_metrics(r, &s.metrics);
 	web_publish(r->web, &s);
 }
 

@@ -3,6 +3,7 @@
  *
  *   publish.c         answers `chubby status`; figures for the web pages; a message for systemd
  *   board.c           locks and sessions for the status page
+ *   metrics.c         declares the metrics
  *   meters.c          counts of its own work, and the latest events
  *   audit.c           who did what, in a file
  *   master_changes.c  logs who is master

@@ -50,6 +50,12 @@ def manual():
 
 
 @case
+def tables() -> None:
+    """the replica's tables in docs/metrics.md match the declarations of its metrics"""
+    subprocess.run([os.path.join(MONITORING, "metric_tables"), "--check"], check=True)
+
+
+@case
 def cited_sections():
     """docs/operations.md leads on from what messages and the alerts of older releases cite"""
     page = read("docs", "operations.md")

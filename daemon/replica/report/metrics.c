@@ -1,0 +1,293 @@
+/* Declares the replica's metrics, as web/metrics.h describes. */
+#include "replica/report/metrics.h"
+
+#include <string.h>
+
+#include "replica/replica_internal.h"
+
+/* The values of the metrics, as the layers report them. */
+struct readings {
+	struct master_counters calls;
+	struct net_counters net;
+	struct store_counters disk;
+	struct audit_counters audit;
+	struct wire_resources resources;
+	const struct meters *meters;
+	uint64_t applied_slot, gateways, history_holds, history_bytes, history_limit_bytes;
+	uint64_t backup_failures, damage_set_aside, capacity_bytes;
+	int64_t disk_write_ns, longest_turn_ns, lease_ns, current_lease_ns;
+	int64_t claim_next_expiry_s, clock_rate_ppm;
+	bool is_issuer_broken, is_log_damaged, is_split;
+};
+
+static double seconds(int64_t ns)
+{
+	return (double)ns / (double)NS_PER_S;
+}
+
+/* Manual: Cell health. */
+static void add_health(const struct readings *v, struct web_metric_list *list)
+{
+	web_gauge(
+		list, "disk_write_seconds",
+		"Current latency of a durable write, or the age of an overdue write. Measured even while the cell is idle.",
+		seconds(v->disk_write_ns));
+	web_counter(list, "elections_total", "Completed elections.", (double)v->meters->elections);
+}
+
+/* Manual: Locks and clients. */
+static void add_locks(const struct readings *v, struct web_metric_list *list)
+{
+	web_counter(list, "lock_grants_total", "Lock acquisitions (master only).",
+		    (double)v->meters->grants);
+	web_counter(list, "locks_lost_total", "Locks lost through session failure or revocation.",
+		    (double)v->meters->locks_lost);
+	web_gauge(list, "history_holds", "Acquisitions recorded in the [lock history](history.md).",
+		  (double)v->history_holds);
+	web_gauge(list, "history_bytes", "Size of the lock history.", (double)v->history_bytes);
+	web_gauge(list, "history_limit_bytes",
+		  "Size at which the lock history drops its oldest records.",
+		  (double)v->history_limit_bytes);
+	web_counter(list, "claims_expired_total",
+		    "Claims that expired while holding a lock. They do not count as lost locks.",
+		    (double)v->meters->claims_expired);
+	web_gauge(
+		list, "claim_next_expiry_seconds",
+		"The shortest remaining time of any claim, or 0 if there are none. A waiting claim has at most 10 seconds.",
+		(double)v->claim_next_expiry_s);
+	web_counter(list, "sessions_expired_total", "Expired sessions.",
+		    (double)v->meters->sessions_expired);
+	web_counter(
+		list, "sessions_died_total",
+		"Sessions that ended because `chubby reap` reported their process dead. They do not count as expired.",
+		(double)v->meters->sessions_died);
+	web_gauge(
+		list, "gateways",
+		"On the master, the number of gateways that have renewed ZooKeeper sessions with it.",
+		(double)v->gateways);
+}
+
+static void add_caches(const struct master_counters *calls, struct web_metric_list *list)
+{
+	web_gauge(list, "cached_copies",
+		  "Entries in [client caches](cache.md) that the master is tracking.",
+		  (double)calls->cached_copies);
+	web_counter(list, "cache_leases_total", "Cache leases granted or extended.",
+		    (double)calls->cache_leases);
+	web_counter(list, "invalidations_total", "Cache entries invalidated.",
+		    (double)calls->invalidations);
+	web_gauge(
+		list, "changes_waiting",
+		"Changes waiting for cache invalidation, including later changes of the same sessions.",
+		(double)calls->changes_waiting);
+	web_counter(list, "changes_waited_total",
+		    "Changes that had to wait for cache invalidation.",
+		    (double)calls->changes_waited);
+}
+
+static void add_calls(const struct readings *v, struct web_metric_list *list)
+{
+	web_gauge(list, "streams", "Open session streams.", (double)v->net.streams_open);
+	web_counter(list, "replies_total", "Responses to client requests.", (double)v->net.replies);
+	web_counter(list, "pushes_total", "Server-initiated messages to clients.",
+		    (double)v->net.pushes);
+	web_counter(list, "malformed_total", "Malformed requests.", (double)v->net.malformed);
+	web_gauge(list, "pending_calls", "Calls waiting for their log entry to commit.",
+		  (double)v->calls.pending);
+	web_gauge(list, "held_calls",
+		  "Long-polling calls that are waiting for an event at the master.",
+		  (double)v->calls.held);
+	for (int i = 1; i < WEB_REASONS_MAX; i++) {
+		const char *reason = error_name((enum error)i);
+		struct web_metric *m;
+
+		if (strcmp(reason, "UNKNOWN") == 0)
+			continue;
+		m = web_counter(
+			list, "refusals_total",
+			"Error responses. The `reason` label is a protocol code such as `BUSY`, `PERMISSION_DENIED` or `NOT_MASTER`. Most occur in normal operation.",
+			(double)v->meters->refusals[i]);
+		web_metric_label(m, "reason", bytes_of_text(reason));
+	}
+}
+
+static void add_client_limits(const struct readings *v, struct web_metric_list *list)
+{
+	web_counter(
+		list, "limited_sessions_total",
+		"Sessions rejected by the [per-client limit](access.md#per-client-limits) on open sessions.",
+		(double)v->calls.limited_sessions);
+	web_counter(list, "limited_new_sessions_total",
+		    "Sessions rejected by the per-client limit on new sessions per second.",
+		    (double)v->calls.limited_new_sessions);
+	web_counter(list, "limited_handles_total",
+		    "Requests rejected by the per-client limit on open handles.",
+		    (double)v->calls.limited_handles);
+	web_counter(list, "limited_calls_total",
+		    "Requests rejected by the per-client limit on concurrent calls.",
+		    (double)v->calls.limited_calls);
+	web_gauge(list, "tls_connections", "Open TLS client connections.",
+		  (double)v->net.tls_connections);
+	web_counter(list, "tls_handshakes_total", "Completed TLS handshakes with clients.",
+		    (double)v->net.tls_handshakes);
+	web_counter(list, "tls_handshakes_failed_total", "Failed TLS handshakes with clients.",
+		    (double)v->net.tls_failed_handshakes);
+	web_counter(list, "tls_slowed_total",
+		    "Times that a client was [throttled](access.md#connection-limits).",
+		    (double)v->net.tls_slowed);
+	web_counter(
+		list, "tls_closed_total",
+		"Connections closed because the client had too many, or did nothing but reset streams.",
+		(double)v->net.tls_closed);
+}
+
+/* Manual: Latency and clocks. */
+static void add_clocks(const struct readings *v, struct web_metric_list *list)
+{
+	web_gauge(list, "loop_longest_seconds",
+		  "Longest iteration in the last minute, including time spent waiting for a CPU.",
+		  seconds(v->longest_turn_ns));
+	web_gauge(
+		list, "lease_seconds",
+		"How long a master may normally serve without hearing from a quorum (`lease-ms`). Event loop iterations must be much shorter than this.",
+		seconds(v->lease_ns));
+	web_gauge(
+		list, "current_lease_seconds",
+		"The lease that is in use. It exceeds `lease-ms` while [replicas answer late](design.md#timeouts).",
+		seconds(v->current_lease_ns));
+	web_gauge(
+		list, "clock_rate_ppm",
+		"How much faster the system clock ran over the last hour than the hardware counter that times leases, in parts per million. 0 until enough data is available.",
+		(double)v->clock_rate_ppm);
+}
+
+/* Manual: Disk, files, certificates. */
+static void add_storage(const struct readings *v, struct web_metric_list *list)
+{
+	web_gauge(list, "memory_limit_bytes", "Memory that this replica may use.",
+		  (double)v->resources.memory_limit_bytes);
+	web_gauge(list, "disk_limit_bytes",
+		  "Disk space that this replica may use: the free space plus its own files.",
+		  (double)v->resources.disk_limit_bytes);
+	web_gauge(list, "replica_capacity_bytes",
+		  "Capacity that this replica's memory and disk space support.",
+		  (double)v->capacity_bytes);
+	web_counter(list, "backup_failures_total", "Failed scheduled backups.",
+		    (double)v->backup_failures);
+	web_gauge(
+		list, "damage_set_aside",
+		"Number of [`damaged-…` directories](damage.md), counted at startup and whenever damage is found.",
+		(double)v->damage_set_aside);
+	web_gauge(list, "log_damaged", "1 if the running replica has found corruption in its log.",
+		  (double)v->is_log_damaged);
+	web_gauge(
+		list, "states_differ",
+		"1 while the replicas' [states are inconsistent](damage.md#inconsistent-state) and no majority agrees.",
+		(double)v->is_split);
+	web_counter(list, "scrub_rounds_total",
+		    "Completed [scrubbing](damage.md#background-scrubbing) passes.",
+		    (double)v->disk.scrub_rounds);
+	web_counter(list, "audit_lines_total",
+		    "[Audit log](access.md#the-audit-log) records produced.",
+		    (double)v->audit.lines);
+	web_counter(list, "audit_dropped_total", "Audit log records dropped.",
+		    (double)v->audit.dropped);
+	web_gauge(
+		list, "issuer_broken",
+		"1 if a [canary certificate](security.md#detect-a-replaced-ca) is untrusted or expired.",
+		(double)v->is_issuer_broken);
+}
+
+/* Manual: The replicated log. */
+static void add_log(const struct readings *v, struct web_metric_list *list)
+{
+	web_gauge(list, "applied_slot", "Log position up to which entries have been applied.",
+		  (double)v->applied_slot);
+	web_gauge(list, "trimmed_slot", "Log position up to which entries have been deleted.",
+		  (double)v->disk.trimmed.n);
+	web_counter(list, "log_commits_total", "Transactions written to `log.db`.",
+		    (double)v->disk.log_commits);
+	web_counter(list, "log_rows_total", "Rows written to `log.db`.", (double)v->disk.log_rows);
+	web_counter(list, "log_bytes_total", "Bytes written to `log.db`.",
+		    (double)v->disk.log_bytes);
+	web_counter(list, "state_commits_total", "Transactions written to `state.db`.",
+		    (double)v->disk.state_commits);
+	web_counter(list, "state_rows_total", "Rows written to `state.db`.",
+		    (double)v->disk.state_rows);
+	web_counter(list, "state_bytes_total", "Bytes written to `state.db`.",
+		    (double)v->disk.state_bytes);
+	web_counter(list, "promise_syncs_total",
+		    "Writes to the `promise` file, which records the replica's vote in elections.",
+		    (double)v->disk.promise_syncs);
+	web_counter(list, "peer_frames_sent_total", "Messages sent to other replicas.",
+		    (double)v->net.peer_frames_sent);
+	web_counter(list, "peer_frames_received_total", "Messages received from other replicas.",
+		    (double)v->net.peer_frames_received);
+	web_counter(list, "peer_bytes_sent_total", "Bytes sent to other replicas.",
+		    (double)v->net.peer_bytes_sent);
+}
+
+static void add_all(const struct readings *v, struct web_metric_list *list)
+{
+	add_health(v, list);
+	add_locks(v, list);
+	add_caches(&v->calls, list);
+	add_calls(v, list);
+	add_client_limits(v, list);
+	add_clocks(v, list);
+	add_storage(v, list);
+	add_log(v, list);
+}
+
+static int64_t claim_next_expiry_s(const struct cell *cell)
+{
+	const struct session *next = cell_claim_earliest(cell);
+	const int64_t next_ms = next != NULL
+					? next->claim->deadline_ms - cell_meta(cell)->claim_clock_ms
+					: 0;
+
+	return next_ms > 0 ? (next_ms + 999) / 1000 : 0;
+}
+
+void replica_metrics(const struct replica *r, struct web_metric_list *list)
+{
+	const struct cell *cell = engine_cell(r->engine);
+	struct readings v = {
+		.resources = r->resources.latest,
+		.meters = r->meters,
+		.applied_slot = engine_applied(r->engine).n,
+		.gateways = master_gateway_count(engine_master(r->engine)),
+		.history_holds = cell_history_totals(cell).holds,
+		.history_bytes = cell_history_totals(cell).size_bytes,
+		.history_limit_bytes = cell_history_limits(cell).size_bytes,
+		.backup_failures = r->backups != NULL ? backups_figures(r->backups).failures : 0,
+		.damage_set_aside = r->damage_set_aside,
+		.capacity_bytes = wire_resources_capacity(&r->resources.latest),
+		.disk_write_ns = r->slow.disk_watch.write_ns,
+		.longest_turn_ns = slow_longest_turn_ns(r),
+		.lease_ns = r->config->lease_ms * NS_PER_MS,
+		.current_lease_ns = paxos_lease_ns(engine_paxos(r->engine)),
+		.claim_next_expiry_s = claim_next_expiry_s(cell),
+		.clock_rate_ppm = clock_watch_rate_ppm(&r->clock_watch),
+		.is_issuer_broken = net_issuer_is_broken(r->net),
+		.is_log_damaged = r->log_damaged,
+		.is_split = engine_is_split(r->engine),
+	};
+
+	master_counters(engine_master(r->engine), &v.calls);
+	net_counters(r->net, &v.net);
+	store_counters(r->store, &v.disk);
+	if (r->audit != NULL) {
+		v.audit = audit_counters(r->audit);
+		v.audit.dropped += v.calls.audit_records_lost;
+	}
+	add_all(&v, list);
+}
+
+void replica_blank_metrics(struct web_metric_list *list)
+{
+	struct meters *none = mem_zalloc(sizeof(*none));
+
+	add_all(&(struct readings){.meters = none}, list);
+	free(none);
+}
