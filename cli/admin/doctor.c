@@ -429,6 +429,19 @@ static void look_at_certificate(const struct diagnosis *p, const struct asked *a
 	     left_s < 0 ? "expired" : "expires", text);
 }
 
+/* This is only a note, because the client may already have its next certificate. */
+static void look_at_clients(const struct diagnosis *p, struct findings *f)
+{
+	bool is_due = false;
+	char *text = doctor_expiring_client(p->asked, p->count, &is_due);
+
+	if (text != NULL)
+		find(f, is_due ? VERDICT_NOTE : VERDICT_OK, "clients",
+		     is_due ? doctor_clients_advice : NULL, "%s", text);
+	free(text);
+	end_part(f, "clients", NULL);
+}
+
 /* This is only a note: a firewall may guard the port, and programs may read the page. */
 static void look_at_web(const struct diagnosis *p, const struct asked *a, struct findings *f)
 {
@@ -821,7 +834,7 @@ static void look_at_each(const struct diagnosis *p, struct findings *f)
 		{look_at_disk, "disks", "fast enough, with room"},
 		{look_at_loop, "load", "the replicas hear each other in time"},
 		{look_at_files, "open files", "enough are allowed"},
-		{look_at_certificate, "certificates", "none expires soon"},
+		{look_at_certificate, "certificates", "those of the replicas do not expire soon"},
 		/* Older replicas do not report an open page, so silence proves nothing. */
 		{look_at_web, "status page", NULL},
 		{look_at_backups, "backups", "no scheduled one failed"},
@@ -939,6 +952,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 		look_at_quotas(p, f);
 		look_at_access(p, f);
 		look_at_each(p, f);
+		look_at_clients(p, f);
 		look_at_tokens(p, f);
 		look_at_gateways(p, f);
 	} else {

@@ -16,6 +16,12 @@ int64_t doctor_tokens_ahead_s(const struct reply *status, int64_t now_unix_ms,
 			      uint64_t *ret_revision);
 extern const char doctor_tokens_advice[];
 
+/* Describes the connected client whose certificate expires first; the caller frees the result.
+ * Returns NULL if no replica reports one. `ret_is_due` says whether it deserves a warning. */
+struct asked;
+char *doctor_expiring_client(const struct asked *asked, uint32_t count, bool *ret_is_due);
+extern const char doctor_clients_advice[];
+
 /* Returns why session files do not work in the directory, or NULL; the caller frees the result. If
  * the disk hangs, a thread keeps using `directory`. */
 char *doctor_session_files_problem(char *directory);

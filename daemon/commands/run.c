@@ -50,6 +50,8 @@ static const char run_text[] =
 	"  --tls DIR              use TLS on the client port; DIR contains tls.crt, tls.key and\n"
 	"                         ca.crt (the CAs trusted for client certificates)\n"
 	"  --tls-peer DIR         use TLS on the peer port; requires a separate CA\n"
+	"  --client-expiry-warning TIME\n"
+	"                         report client certificates that expire within TIME (14d)\n"
 	"  --tls-refuse-in-handshake yes\n"
 	"                         fail the TLS handshake of clients without an accepted\n"
 	"                         certificate, including gRPC health checks (no)\n"

@@ -21,6 +21,7 @@ void config_init(struct config *c)
 		.audit_keep = CONFIG_AUDIT_KEEP_DEFAULT,
 		.log_level = LOG_LEVEL_INFO,
 		.slow_ms = CONFIG_SLOW_DEFAULT_MS,
+		.client_expiry_warning_s = CONFIG_CLIENT_EXPIRY_WARNING_DEFAULT_S,
 	};
 }
 
@@ -133,6 +134,7 @@ static const struct setting settings[] = {
 	WORD("log-level", log_level, .live = true, .words = setting_log_levels),
 	WORD("log-format", log_format, .live = true, .words = setting_log_formats),
 	NUMBER("slow-ms", slow_ms, .live = true),
+	TIME("client-expiry-warning", client_expiry_warning_s, .live = true, .allows_zero = true),
 	TIME("stop-wait", stop_wait_s, .live = true, .allows_zero = true),
 	FLAG("insecure-plaintext-beyond-loopback", insecure_plaintext_beyond_loopback),
 	FLAG("plaintext-web-beyond-loopback", plaintext_web_beyond_loopback),

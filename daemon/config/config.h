@@ -22,6 +22,7 @@
 #define CONFIG_AUDIT_KEEP_DEFAULT 5
 #define CONFIG_AUDIT_KEEP_MAX 10000
 #define CONFIG_SLOW_DEFAULT_MS 500
+#define CONFIG_CLIENT_EXPIRY_WARNING_DEFAULT_S (INT64_C(14) * 86400)
 #define CONFIG_LEASE_MIN_MS 100
 #define CONFIG_LEASE_MAX_MS 10000
 
@@ -83,6 +84,8 @@ struct config {
 	int argc;        /* the command line, to be read again on SIGHUP */
 	char **argv;     /* borrowed */
 	int64_t slow_ms; /* changes that take longer are logged; 0: none */
+	/* Client certificates that expire within this time are reported; 0: none are. */
+	int64_t client_expiry_warning_s;
 };
 
 void config_init(struct config *c);

@@ -223,6 +223,13 @@ char *net_certificate_notice(const struct net *n);
 /* Whether the canary.crt of either port is invalid. */
 bool net_issuer_is_broken(const struct net *n);
 
+/* The connected client whose certificate expires first. */
+struct net_expiring_client {
+	int64_t until_unix_s; /* 0: no client is connected over TLS */
+	char principal[264], host[64];
+};
+void net_first_to_expire(const struct net *n, struct net_expiring_client *ret_client);
+
 /* Describes the gRPC library that is loaded, as in "1.51 (core 29.0.0)". The caller frees it. */
 char *net_grpc_version(void);
 

@@ -7,6 +7,8 @@
 #include "net/peers/peers.h"
 #include "wire/lanes.h"
 
+#include <stdio.h>
+
 /* The size of any hello or frame with its envelope is less. */
 #define PEER_RECEIVE_MAX_BYTES ((int)CODEC_FRAME_MAX_BYTES + 65536)
 #define METADATA_MAX_BYTES 8192
@@ -384,4 +386,20 @@ void server_count_tls(const struct net *n, struct net_counters *counters)
 	counters->tls_failed_handshakes = tls.failed_handshakes;
 	counters->tls_slowed = tls.slowed;
 	counters->tls_closed = tls.closed;
+}
+
+void net_first_to_expire(const struct net *n, struct net_expiring_client *ret_client)
+{
+	struct tls_acceptor *a = n->client_server->tls;
+	struct client_identity *i = a != NULL ? tls_acceptor_first_to_expire(a) : NULL;
+
+	*ret_client = (struct net_expiring_client){0};
+	if (i == NULL)
+		return;
+	ret_client->until_unix_s = i->valid_until_unix_s;
+	snprintf(ret_client->principal, sizeof(ret_client->principal), "%.*s",
+		 (int)i->principal.size, (const char *)i->principal.data);
+	snprintf(ret_client->host, sizeof(ret_client->host), "%.*s", (int)i->host.size,
+		 (const char *)i->host.data);
+	client_identity_unref(i);
 }

@@ -248,6 +248,7 @@ static void release(struct replica *r)
 	board_free(r->board);
 	free(r->meters);
 	free(r->damage_notice);
+	survey_release(&r->survey);
 	free(r->machine_notice);
 }
 

@@ -99,6 +99,7 @@ struct replica {
 	struct store *store;
 	struct engine *engine;
 	struct net *net;
+	struct survey survey;
 	struct web *web;
 	struct meters *meters; /* owned */
 	struct board *board;   /* owned; NULL while nobody looks */

@@ -140,6 +140,7 @@ bool tls_handshake_end(struct tls_acceptor *a, struct tls_connection *c)
 	tls_connection_set_state(a, c, CONNECTION_OPEN);
 	COUNT(a, handshakes, 1);
 	c->identity = i;
+	expiry_add(a, i);
 	c->authorities = a->authorities;
 	return true;
 }

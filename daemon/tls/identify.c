@@ -114,6 +114,8 @@ bool tls_connection_identify(struct tls_acceptor *a, struct tls_connection *c)
 	c->identity = tls_connection_identity(a, c, SSL_get0_peer_certificate(c->ssl),
 					      SSL_get_peer_cert_chain(c->ssl));
 	c->authorities = a->authorities;
+	expiry_remove(a, before);
+	expiry_add(a, c->identity);
 	a->callbacks.identified(a->callbacks.context, c->number, before, c->identity);
 	client_identity_unref(before);
 	if (c->identity->refusal == NULL || !a->refuses_in_handshake)
@@ -135,6 +137,7 @@ void tls_connection_forget(struct tls_acceptor *a, struct tls_connection *c)
 
 	if (c->identity == NULL)
 		return;
+	expiry_remove(a, c->identity);
 	if (c->identity->refusal != NULL) {
 		forget(a, c->number, c->identity);
 	} else {

@@ -1,6 +1,6 @@
 tls_lib = static_library('tls',
   files('acceptor.c', 'canary.c', 'client.c',
-    'certificate.c', 'connection.c', 'context.c', 'credentials.c', 'frames.c', 'handshake.c', 'identify.c', 'identity.c', 'limits.c', 'ports.c',
+    'certificate.c', 'connection.c', 'context.c', 'credentials.c', 'expiry.c', 'frames.c', 'handshake.c', 'identify.c', 'identity.c', 'limits.c', 'ports.c',
     'md5.c',
     'reason.c', 'reload.c', 'self_test.c', 'sha1.c', 'stream.c', 'subject.c', 'throttle.c', 'verify.c'),
   grpc_is_old ? files('window_updates.c') : [],

@@ -198,6 +198,10 @@ struct tls_counters {
 };
 /* Returns the counters. Any thread. */
 void tls_acceptor_counters(struct tls_acceptor *a, struct tls_counters *ret_counters);
+/* Returns the connected client whose accepted certificate expires first, or NULL. A client that has
+ * left, or whose certificate has expired, may be returned for another second. The caller gives up
+ * the reference. Any thread. */
+struct client_identity *tls_acceptor_first_to_expire(struct tls_acceptor *a);
 
 /* ---- clients of a gateway ------------------------------------------------------------------- */
 

@@ -233,6 +233,37 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyCellNearlyFull"}', value: 1}]
+  - name: one directory is at 80% of its quota; a follower's view and another cell are ignored
+    interval: 30s
+    input_series:
+      - {series: 'chubby_is_master{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_quota_usage_ratio{job="chubby",cell="c",instance="1",directory="/shop"}', values: '0.8x200'}
+      - {series: 'chubby_quota_usage_ratio{job="chubby",cell="c",instance="2",directory="/old"}', values: '1x200'}
+      - {series: 'chubby_is_master{job="chubby",cell="d",instance="1"}', values: '1x200'}
+      - {series: 'chubby_quota_usage_ratio{job="chubby",cell="d",instance="1"}', values: '0.79x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, directory) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="ChubbyQuotaNearlyFull",directory="/shop"}', value: 1}]
+  - name: two replicas name an expiring client, and the third has a shorter threshold
+    interval: 30s
+    input_series:
+      - {series: 'chubby_client_certificate_expires_seconds{job="chubby",cell="c",instance="1",principal="app"}', values: '86400-30x200'}
+      - {series: 'chubby_client_certificate_expires_seconds{job="chubby",cell="c",instance="2",principal="app"}', values: '86400-30x200'}
+      - {series: 'chubby_client_certificate_expires_seconds{job="chubby",cell="c",instance="3"}', values: '3600x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, principal) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="ChubbyClientCertificateExpires",principal="app"}', value: 1}]
+  - name: one cell has a lasting deadlock, and another has only brief ones
+    interval: 30s
+    input_series:
+      - {series: 'chubby_deadlock_oldest_seconds{job="chubby",cell="c",instance="1"}', values: '0+30x200'}
+      - {series: 'chubby_deadlock_oldest_seconds{job="chubby",cell="d",instance="1"}', values: '20x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="ChubbyDeadlock"}', value: 1}]
   - name: files were damaged
     interval: 30s
     input_series:

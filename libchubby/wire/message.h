@@ -328,6 +328,13 @@ struct wire_znode_root {
 	bool is_open;
 };
 
+/* Of a replica's connected clients, the one whose certificate expires first. */
+struct wire_expiring_client {
+	struct bytes principal, host;
+	int64_t until_unix_s; /* 0: there is none, or the replica does not report it */
+	bool is_due;          /* it expires within the replica's client-expiry-warning */
+};
+
 /* The gateways and the contents of one root of znodes: see RenewReply. */
 struct wire_ensemble {
 	uint32_t gateway_count, gateway_rank, guest_count, ephemeral_count;
@@ -935,6 +942,7 @@ struct reply {
 			int64_t certificate_until_unix_s;
 			uint32_t damage_set_aside;
 			uint32_t backup_failures;
+			struct wire_expiring_client expiring_client;
 			bool no_backup_schedule;
 			bool status_page_open;   /* to other machines */
 			struct bytes listens_at; /* for other replicas; empty: not told */

@@ -1,9 +1,18 @@
 /* Declares the replica's metrics, as web/metrics.h describes. */
 #include "replica/report/metrics.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "replica/replica_internal.h"
+
+#define QUOTAS_NAMED_MAX 10
+
+/* A directory's usage as a fraction of its size limit or node limit, whichever is higher. */
+struct quota_reading {
+	double ratio;
+	struct bytes path; /* borrowed from the cell */
+};
 
 /* The values of the metrics, as the layers report them. */
 struct readings {
@@ -13,6 +22,11 @@ struct readings {
 	struct audit_counters audit;
 	struct wire_resources resources;
 	const struct meters *meters;
+	struct survey_deadlocks deadlocks;
+	struct wire_expiring_client client;
+	struct quota_reading fullest[QUOTAS_NAMED_MAX]; /* the fullest one comes first */
+	uint32_t quotas_nearly_full;
+	bool is_encrypted;
 	uint64_t applied_slot, gateways, history_holds, history_bytes, history_limit_bytes;
 	uint64_t backup_failures, damage_set_aside, capacity_bytes;
 	int64_t disk_write_ns, longest_turn_ns, lease_ns, current_lease_ns;
@@ -23,6 +37,11 @@ struct readings {
 static double seconds(int64_t ns)
 {
 	return (double)ns / (double)NS_PER_S;
+}
+
+static bool is_nearly_full(double ratio)
+{
+	return ratio >= WIRE_CAPACITY_WARNING_PERCENT / 100.0;
 }
 
 /* Manual: Cell health. */
@@ -65,6 +84,23 @@ static void add_locks(const struct readings *v, struct web_metric_list *list)
 		list, "gateways",
 		"On the master, the number of gateways that have renewed ZooKeeper sessions with it.",
 		(double)v->gateways);
+}
+
+static void add_deadlocks(const struct survey_deadlocks *d, struct web_metric_list *list)
+{
+	const int64_t age_ms = d->count > 0 ? clock_wall_unix_ms() - d->oldest_unix_ms : 0;
+
+	web_gauge(
+		list, "deadlocks",
+		"On the master, the number of [deadlocks](deadlocks.md). The search is repeated every five seconds, and takes longer if there are thousands of waiters.",
+		d->count);
+	web_gauge(list, "deadlock_oldest_seconds",
+		  "On the master, the age of the oldest deadlock, or 0 if there is none.",
+		  age_ms > 0 ? (double)age_ms / 1000 : 0);
+	web_gauge(
+		list, "deadlock_search_incomplete",
+		"1 if the master may have missed deadlocks, because the contended locks have more than 262,144 holders and waiters.",
+		d->is_incomplete);
 }
 
 static void add_caches(const struct master_counters *calls, struct web_metric_list *list)
@@ -198,6 +234,34 @@ static void add_storage(const struct readings *v, struct web_metric_list *list)
 		(double)v->is_issuer_broken);
 }
 
+/* Directories and clients are named only when they need attention, so that labels rarely change. */
+static void add_quotas(const struct readings *v, struct web_metric_list *list)
+{
+	web_gauge(list, "quotas_nearly_full",
+		  "Directories that use at least 80% of a [quota](capacity.md).",
+		  v->quotas_nearly_full);
+	for (uint32_t i = 0; i < QUOTAS_NAMED_MAX && (i == 0 || i < v->quotas_nearly_full); i++) {
+		struct web_metric *m = web_gauge(
+			list, "quota_usage_ratio",
+			"A directory's usage divided by its size quota or node quota, whichever ratio is higher. The `directory` label names the ten fullest directories at 0.8 or above, without `/ls/CELL`. If there are none, one series with an empty label gives the highest ratio.",
+			v->fullest[i].ratio);
+
+		web_metric_label(m, "directory",
+				 i < v->quotas_nearly_full ? v->fullest[i].path : BYTES_NONE);
+	}
+}
+
+static void add_expiring_client(const struct wire_expiring_client *c, struct web_metric_list *list)
+{
+	const int64_t left_s = c->until_unix_s - clock_wall_unix_ms() / 1000;
+	struct web_metric *m = web_gauge(
+		list, "client_certificate_expires_seconds",
+		"Time until the first certificate of a connected client expires, or +Inf without clients. The `principal` label names the client if the time is below `client-expiry-warning`, and is empty otherwise. Exported only with TLS.",
+		c->until_unix_s != 0 ? (double)left_s : (double)INFINITY);
+
+	web_metric_label(m, "principal", c->is_due ? c->principal : BYTES_NONE);
+}
+
 /* Manual: The replicated log. */
 static void add_log(const struct readings *v, struct web_metric_list *list)
 {
@@ -231,11 +295,15 @@ static void add_all(const struct readings *v, struct web_metric_list *list)
 {
 	add_health(v, list);
 	add_locks(v, list);
+	add_deadlocks(&v->deadlocks, list);
 	add_caches(&v->calls, list);
 	add_calls(v, list);
 	add_client_limits(v, list);
 	add_clocks(v, list);
 	add_storage(v, list);
+	add_quotas(v, list);
+	if (v->is_encrypted)
+		add_expiring_client(&v->client, list);
 	add_log(v, list);
 }
 
@@ -249,10 +317,41 @@ static int64_t claim_next_expiry_s(const struct cell *cell)
 	return next_ms > 0 ? (next_ms + 999) / 1000 : 0;
 }
 
+static double ratio_of(uint64_t used, uint64_t limit)
+{
+	return limit != 0 ? (double)used / (double)limit : 0;
+}
+
+/* This takes at most CELL_QUOTAS_MAX lookups, because the cell keeps each directory's totals. */
+static void read_quotas(const struct cell *cell, struct readings *v)
+{
+	const struct space_meta *space = &cell_meta(cell)->space;
+
+	for (uint32_t i = 0; i < space->quota_count; i++) {
+		const struct directory_quota *q = &space->quotas[i];
+		const struct space_use use = cell_use_below(cell, cell_node_at(cell, q->path));
+		const double size = ratio_of(use.bytes, q->limit.bytes);
+		const double nodes = ratio_of(use.nodes, q->limit.nodes);
+		const struct quota_reading reading = {size > nodes ? size : nodes, q->path};
+
+		v->quotas_nearly_full += is_nearly_full(reading.ratio);
+		for (int k = QUOTAS_NAMED_MAX - 1; k >= 0 && v->fullest[k].ratio < reading.ratio;
+		     k--) {
+			if (k + 1 < QUOTAS_NAMED_MAX)
+				v->fullest[k + 1] = v->fullest[k];
+			v->fullest[k] = reading;
+		}
+	}
+}
+
 void replica_metrics(const struct replica *r, struct web_metric_list *list)
 {
 	const struct cell *cell = engine_cell(r->engine);
+	struct net_expiring_client client;
 	struct readings v = {
+		.deadlocks = r->survey.deadlocks,
+		.client = replica_expiring_client(r, &client),
+		.is_encrypted = r->config->tls != NULL,
 		.resources = r->resources.latest,
 		.meters = r->meters,
 		.applied_slot = engine_applied(r->engine).n,
@@ -281,6 +380,7 @@ void replica_metrics(const struct replica *r, struct web_metric_list *list)
 		v.audit = audit_counters(r->audit);
 		v.audit.dropped += v.calls.audit_records_lost;
 	}
+	read_quotas(cell, &v);
 	add_all(&v, list);
 }
 

@@ -41,6 +41,21 @@ static int64_t certificate_until_unix_s(const struct replica *r)
 	return clock_wall_unix_ms() / 1000 + time_earlier(clients_s, peers_s);
 }
 
+struct wire_expiring_client replica_expiring_client(const struct replica *r,
+						    struct net_expiring_client *room)
+{
+	const int64_t warning_s = r->config->client_expiry_warning_s;
+
+	net_first_to_expire(r->net, room);
+	return (struct wire_expiring_client){
+		.principal = bytes_of_text(room->principal),
+		.host = bytes_of_text(room->host),
+		.until_unix_s = room->until_unix_s,
+		.is_due = room->until_unix_s != 0 && warning_s != 0 &&
+			  room->until_unix_s - clock_wall_unix_ms() / 1000 < warning_s,
+	};
+}
+
 /* Adds what `chubby doctor` wants to know about the machine. */
 static void add_machine(struct replica *r, struct reply *reply)
 {
@@ -91,6 +106,7 @@ void replica_status(struct replica *r, struct net_call call, const struct reques
 {
 	const struct master *master = engine_master(r->engine);
 	struct wire_znode_root roots[WIRE_ZNODE_ROOTS_MAX];
+	struct net_expiring_client client;
 	struct engine_status status;
 
 	engine_status(r->engine, replica_time(), request, &status);
@@ -98,6 +114,7 @@ void replica_status(struct replica *r, struct net_call call, const struct reques
 		status.reply.status.resident_bytes = resident_bytes();
 		add_machine(r, &status.reply);
 		add_links(r, &status);
+		status.reply.status.expiring_client = replica_expiring_client(r, &client);
 		status.reply.status.listens_at = bytes_of_text(replica_listens_at(r));
 		status.reply.status.roots = roots;
 		if (master != NULL)
@@ -288,6 +305,10 @@ void replica_publish(struct replica *r)
 	publish_members(r, &s);
 	meters_master(r->meters, (struct replica_id){s.master});
 	publish_meters(r, &disk, &s);
+	if (s.master == s.replica)
+		survey_turn(&r->survey, cell, clock_now_ns());
+	else
+		survey_release(&r->survey);
 	replica_metrics(r, &s.metrics);
 	web_publish(r->web, &s);
 }

@@ -4,6 +4,7 @@
  *   publish.c         answers `chubby status`; figures for the web pages; a message for systemd
  *   board.c           locks and sessions for the status page
  *   metrics.c         declares the metrics
+ *   survey.c          finds deadlocks for the metrics
  *   meters.c          counts of its own work, and the latest events
  *   audit.c           who did what, in a file
  *   master_changes.c  logs who is master
@@ -18,6 +19,7 @@
 #include "replica/report/audit.h"
 #include "replica/report/board.h"
 #include "replica/report/meters.h"
+#include "replica/report/survey.h"
 #include "support/service.h"
 #include "replica/report/disk_watch.h"
 
@@ -67,6 +69,9 @@ struct slow {
 /* Sets what `status` shows of damaged files; NULL: nothing any more. */
 void replica_damage_notice(struct replica *r, const char *notice);
 void replica_status(struct replica *r, struct net_call call, const struct request *request);
+/* The texts of the result are stored in `room`. */
+struct wire_expiring_client replica_expiring_client(const struct replica *r,
+						    struct net_expiring_client *room);
 void replica_publish(struct replica *r);
 /* Goes on with the board, while somebody looks at the page. Called in each turn. */
 void replica_board_turn(struct replica *r, int64_t now_ns);

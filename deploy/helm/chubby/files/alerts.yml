@@ -146,6 +146,15 @@ groups:
           action: "Find what uses the space with `chubby du` and delete it, or give the replicas more memory or disk space."
           runbook: docs/alerts.md#chubbycellnearlyfull
 
+      - alert: ChubbyQuotaNearlyFull
+        expr: max by (cell, directory) (chubby_quota_usage_ratio and on (cell, instance) chubby_is_master == 1) >= 0.8
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Directory {{ $labels.directory }} of cell {{ $labels.cell }} uses {{ $value | humanizePercentage }} of its quota."
+          action: "Find what uses the space with `chubby du` and delete it, or raise the limit with `chubby quota`."
+          runbook: docs/alerts.md#chubbyquotanearlyfull
+
       - alert: ChubbyDamagedFiles
         expr: chubby_damage_set_aside > 0 or chubby_log_damaged > 0
         labels: {severity: ticket}
@@ -192,6 +201,16 @@ groups:
           action: "Replace it by a new one. No restart is needed."
           runbook: docs/alerts.md#chubbycertificateends
 
+      - alert: ChubbyClientCertificateExpires
+        # A replica names the client only within its setting `client-expiry-warning`. The window
+        # keeps the alert firing while the client reconnects.
+        expr: min by (cell, principal) (min_over_time(chubby_client_certificate_expires_seconds{principal!=""}[15m]))
+        labels: {severity: ticket}
+        annotations:
+          summary: "The certificate of client {{ $labels.principal }} of cell {{ $labels.cell }} expires in {{ $value | humanizeDuration }}."
+          action: "Renew it, or the client will lose its locks. `chubby doctor` shows the client's address."
+          runbook: docs/alerts.md#chubbyclientcertificateexpires
+
       - alert: ChubbyIssuerBroken
         expr: max by (job, cell) (chubby_issuer_broken) == 1
         for: 5m
@@ -220,6 +239,14 @@ groups:
           summary: "Clients of cell {{ $labels.cell }} lost about {{ $value | humanize }} locks within 10 minutes."
           action: "See on a status page whose sessions expired, and find out why these clients were silent."
           runbook: docs/alerts.md#chubbylockslost
+
+      - alert: ChubbyDeadlock
+        expr: max by (cell) (chubby_deadlock_oldest_seconds) > 300
+        labels: {severity: ticket}
+        annotations:
+          summary: "Clients of cell {{ $labels.cell }} have been deadlocked for {{ $value | humanizeDuration }}."
+          action: "Run `chubby deadlocks`, and stop one client of each cycle."
+          runbook: docs/alerts.md#chubbydeadlock
 
       - alert: ChubbyClientsLimited
         expr: sum by (cell) (increase(chubby_refusals_total{reason="RESOURCE_EXHAUSTED"}[10m])) > 10
