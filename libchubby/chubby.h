@@ -251,6 +251,9 @@ CHUBBY_API uint64_t chubby_session_id(const struct chubby *cell);
 CHUBBY_API bool chubby_session_is_safe(const struct chubby *cell);
 /* True when the session is over for good. CHUBBY_UNAVAILABLE alone does not tell that. */
 CHUBBY_API bool chubby_session_is_expired(const struct chubby *cell);
+/* True while the session cannot reach the master because a certificate is rejected, for example
+ * after it has expired. Then `ret_error`, which may be NULL, says why. */
+CHUBBY_API bool chubby_session_is_refused(struct chubby *cell, struct chubby_error *ret_error);
 /* Returns how many milliseconds of the lease are left on this side; 0 in jeopardy and after. */
 CHUBBY_API int64_t chubby_session_lease_left_ms(const struct chubby *cell);
 

@@ -101,8 +101,13 @@ void holding_let_signals_act(const struct holding *h, sigset_t *ret_taken)
 
 static void loss_explain(struct holding *h, char *text, size_t size_bytes)
 {
+	struct chubby_error refusal;
+
 	if (atomic_load(&h->taken) != NULL)
 		snprintf(text, size_bytes, "%s", atomic_load(&h->taken));
+	else if (atomic_load(&h->ended) == CHUBBY_OK &&
+		 chubby_session_is_refused(h->cell, &refusal))
+		snprintf(text, size_bytes, "the session's lease expired: %.400s", refusal.message);
 	else if (atomic_load(&h->ended) == CHUBBY_OK)
 		snprintf(text, size_bytes, "the session's lease expired before the cell answered");
 	else

@@ -500,6 +500,23 @@ int64_t chubby_session_lease_left_ms(const struct chubby *cell)
 	return cell->pid == getpid() && until_ns > now_ns ? (until_ns - now_ns) / NS_PER_MS : 0;
 }
 
+bool chubby_session_is_refused(struct chubby *cell, struct chubby_error *ret_error)
+{
+	struct chubby_error e = {.code = CHUBBY_UNAUTHENTICATED};
+
+	/* After a fork, the mutex may belong to a thread that does not exist here. */
+	if (cell->pid != getpid())
+		return false;
+	pthread_mutex_lock(&cell->users_mutex);
+	snprintf(e.message, sizeof(e.message), "%.*s", (int)sizeof(e.message) - 1, cell->refusal);
+	pthread_mutex_unlock(&cell->users_mutex);
+	if (e.message[0] == '\0')
+		return false;
+	if (ret_error != NULL)
+		*ret_error = e;
+	return true;
+}
+
 bool chubby_session_is_expired(const struct chubby *cell)
 {
 	return atomic_load(&cell->expired);

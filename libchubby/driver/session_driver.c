@@ -98,14 +98,16 @@ static void unimplemented_explain(struct chubby_call *c)
 }
 
 /* Returns the message of a failure. If no master answered since this process could not reach any,
- * that is the cause to report. */
+ * or since a certificate was rejected, that is the cause to report. */
 static struct bytes cause_of(const struct chubby *cell, enum error e, struct bytes message)
 {
 	const char *local = shortage_message(cell->shortage);
+	const char *cause = local != NULL || cell->session == NULL ? local
+								   : session_refusal(cell->session);
 	const bool is_late = e == ERROR_UNAVAILABLE || e == ERROR_DEADLINE_EXCEEDED ||
 			     e == ERROR_OUTCOME_UNKNOWN;
 
-	return is_late && local != NULL ? bytes_of_text(local) : message;
+	return is_late && cause != NULL ? bytes_of_text(cause) : message;
 }
 
 static void message_keep(char to[CALL_MESSAGE_BYTES], struct bytes message)
@@ -163,6 +165,18 @@ static void connect_report(struct chubby *cell, enum error e, struct bytes messa
 	sem_post(&cell->connected);
 }
 
+static void refusal_publish(struct chubby *cell)
+{
+	const char *refusal = session_refusal(cell->session);
+
+	/* Only this thread writes the text, so it may read it without the mutex. */
+	if (refusal == NULL && cell->refusal[0] == '\0')
+		return;
+	pthread_mutex_lock(&cell->users_mutex);
+	message_keep(cell->refusal, refusal != NULL ? bytes_of_text(refusal) : BYTES_NONE);
+	pthread_mutex_unlock(&cell->users_mutex);
+}
+
 static void publish(struct chubby *cell)
 {
 	bool safe = session_state(cell->session) == SESSION_SAFE;
@@ -172,6 +186,7 @@ static void publish(struct chubby *cell)
 		atomic_store(&cell->has_name_prefix, true);
 	atomic_store(&cell->safe_until_ns, safe ? session_lease_end(cell->session) : 0);
 	atomic_store(&cell->session_number, session_identity(cell->session).n);
+	refusal_publish(cell);
 }
 
 /* Starts to create or remove a session file if a session has begun or ended. */

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -167,7 +168,9 @@ func (s *session) checkLease() bool {
 	if clock.Now() < s.leaseEnd {
 		return true
 	}
-	if s.held > 0 {
+	if s.held > 0 && s.trouble != "" {
+		s.loseAll(fmt.Errorf("%w (%s)", errLeaseOver, s.trouble))
+	} else if s.held > 0 {
 		s.loseAll(errLeaseOver)
 	}
 	return false

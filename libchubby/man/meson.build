@@ -30,7 +30,7 @@ man3 = {
   'chubby_connect': ['chubby_connect_start', 'chubby_options_default', 'chubby_disconnect',
     'chubby_abandon', 'chubby_share_connections', 'chubby_use_tls',
     'chubby_session_id', 'chubby_session_is_safe', 'chubby_session_is_expired',
-    'chubby_session_lease_left_ms'],
+    'chubby_session_is_refused', 'chubby_session_lease_left_ms'],
   'chubby_contenders': ['chubby_set_owner', 'chubby_lock_as', 'chubby_semaphore_set_owner',
     'chubby_contenders_start', 'chubby_contenders_finish', 'chubby_contenders_free',
     'chubby_contender_claim_left_ms'],

@@ -342,6 +342,10 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 		if (!answered || r->error == ERROR_UNAUTHENTICATED)
 			trial_describe(v->address, r, s->trials.trouble);
 		s->unauthenticated = answered && r->error == ERROR_UNAUTHENTICATED;
+		/* One failed handshake may be the fault of that server alone. */
+		if (r->error == ERROR_UNAUTHENTICATED &&
+		    (answered || trials_trust_nobody(&s->trials, s->server_count)))
+			trial_describe(v->address, r, s->refusal);
 		if (s->state == SESSION_CONNECTING &&
 		    trials_trust_nobody(&s->trials, s->server_count)) {
 			session_refuse(s, &(struct reply){.error = ERROR_UNAUTHENTICATED,
@@ -401,6 +405,12 @@ void session_lacks(struct session *s, uint64_t id, enum shortage shortage)
 enum shortage session_shortage(const struct session *s)
 {
 	return trials_shortage(&s->trials, s->server_count);
+}
+
+const char *session_refusal(const struct session *s)
+{
+	return s->connected && s->link_state != LINK_LIVE && s->refusal[0] != '\0' ? s->refusal
+										   : NULL;
 }
 
 void session_trouble(const struct session *s, char *text, size_t size_bytes)

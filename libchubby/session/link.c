@@ -230,6 +230,7 @@ static void link_live(struct session *s)
 		s->trials.of[i].shortage = SHORTAGE_NONE;
 	s->cells_trouble[0] = '\0';
 	s->unauthenticated = false;
+	s->refusal[0] = '\0';
 	find_end(s);
 	keepalive_send(s, false);
 	watches_ask(s);
@@ -365,6 +366,7 @@ static void link_refused(struct session *s, const struct reply *r)
 	}
 	if (r->error == ERROR_UNAUTHENTICATED) {
 		trial_describe(s->servers[s->link_server].address, r, s->trials.trouble);
+		trial_describe(s->servers[s->link_server].address, r, s->refusal);
 		s->unauthenticated = true;
 	}
 	link_failed(s);

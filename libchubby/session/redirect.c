@@ -91,6 +91,7 @@ static void servers_replace(struct session *s, const struct session_config *to)
 	memset(&s->trials, 0, sizeof(s->trials));
 	s->cells_trouble[0] = '\0';
 	s->agreed.known = s->unauthenticated = false;
+	s->refusal[0] = '\0';
 	s->config.certified = to->certified;
 	cell_want(s, to->cell_id);
 	servers_add(s, to);

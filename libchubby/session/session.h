@@ -295,6 +295,9 @@ bool session_end_is_known(const struct session *s);
 void session_lacks(struct session *s, uint64_t id, enum shortage shortage);
 /* Returns the local cause for which the session has no link, if there is one. */
 enum shortage session_shortage(const struct session *s);
+/* Returns why a certificate was rejected, if that has happened since an established session lost
+ * its link; otherwise NULL. The text is valid until the next input. */
+const char *session_refusal(const struct session *s);
 /* Writes for a person why no master was found. */
 void session_trouble(const struct session *s, char *text, size_t size_bytes);
 

@@ -230,6 +230,7 @@ struct session {
 	int64_t return_at_ns; /* the time of the next attempt, */
 	bool rests_calmly;    /* which begins sooner if a call comes */
 	uint32_t vain;        /* attempts that led to nothing since the last link that worked */
+	char refusal[TRIALS_TROUBLE_BYTES]; /* see session_refusal(); empty: there is none */
 	bool unauthenticated; /* the last server refuses this client, since the last link */
 
 	enum link_state link_state;

@@ -114,6 +114,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "abandon": (None, pointer),
     "session_is_safe": (flag, pointer),
     "session_is_expired": (flag, pointer),
+    "session_is_refused": (flag, pointer, ERROR),
     "call_is_done": (flag, pointer),
     "call_wait": (flag, pointer, i64),
     "call_discard": (None, pointer),

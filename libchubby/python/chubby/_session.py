@@ -205,14 +205,20 @@ class Session:
 
         def give_up() -> None:
             if self._doubted_since == since:
-                self._lose(lock_delay,
-                           "the cell was silent for longer than the lease and the lock-delay")
+                self._lose(lock_delay, self._why_unrenewed())
 
         try:
             self._timers.append(_system.Timer(since + lock_delay - time.monotonic(), give_up))
         except (RuntimeError, MemoryError):  # An early report is safe, and a late one is not.
             self._lose(lock_delay, "the lease has run out, and the process cannot start a thread "
                        "to wait for the cell")
+
+    def _why_unrenewed(self) -> str:
+        with contextlib.suppress(MemoryError):  # The holders must be told in any case.
+            error = n.Error()
+            if self.use_if_open(lambda: lib.chubby_session_is_refused(self.cell, error)):
+                return f"the lease could not be renewed: {n.decode(error.message)}"
+        return "the cell was silent for longer than the lease and the lock-delay"
 
     def _lose(self, lock_delay: float, why: str) -> None:
         for grant in self.grants.copy():

@@ -200,13 +200,18 @@ final class Handle extends Recoverable {
 
     /** Tells any thread why {@link #isHeld} was false. */
     String whyLost() {
-        return loss != null ? loss : EXPIRED;
+        return loss != null ? loss : whyLeaseEnded();
+    }
+
+    private String whyLeaseEnded() {
+        String refusal = session.certificateRefusal;
+        return refusal != null ? refusal : EXPIRED;
     }
 
     /** Like {@link #isHeld}, but also announces the loss if the lease has expired. */
     boolean checkHeld() {
         if (lease != null && lease.leftMs() == 0) {
-            lose(session.ended != null ? session.ended.getMessage() : EXPIRED);
+            lose(session.ended != null ? session.ended.getMessage() : whyLeaseEnded());
         }
         return lease != null && loss == null;
     }

@@ -434,6 +434,10 @@ final class Search extends Recoverable {
             default -> null;
         };
         session.troubles.put(server.address, trouble.getMessage());
+        if (trouble.getCode() == Wire.Code.UNAUTHENTICATED) {
+            session.certificateRefusal = "the session's lease could not be renewed: "
+                    + server.address + ": " + trouble.getMessage();
+        }
         session.wake();
     }
 

@@ -47,6 +47,8 @@ final class Session extends Recoverable {
     final Standbys standbys;
     /** What each server said last, for the message of a timeout. */
     final Map<String, String> troubles = new TreeMap<>();
+    /** Why the lease cannot be renewed, while a certificate is rejected; otherwise null. */
+    volatile String certificateRefusal;
     List<String> members = List.of();
     /** The servers of the route through which a master was last found. */
     List<String> reachedBy = List.of();
@@ -255,6 +257,7 @@ final class Session extends Recoverable {
             wake();
         }
         troubles.clear();
+        certificateRefusal = null;
         long intervalMs = renewalIntervalMs(Math.min(leaseMs, lastsMs));
         if (hasReturned && isInCrowd()) {
             // A crowd that has returned to a new master together must not renew in lockstep.
