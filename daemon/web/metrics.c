@@ -130,24 +130,30 @@ static void add_health(const struct web_snapshot *s, struct buffer *b)
 	add(b, "chubby_%s{cell=\"%s\",replica=\"%u\",version=\"%s\"} 1\n", name, s->cell,
 	    s->replica, s->version);
 	gauge(b, "healthy",
-	      "1 while the replica participates in the cell and its event loop is responsive. Unlike `/healthz`, it stays 1 if the replica is partitioned or its disk hangs; `chubby_ready` is 0 in those cases.",
+	      "1 while the replica participates in the cell and its event loop is "
+	      "responsive. Unlike `/healthz`, it stays 1 if the replica is "
+	      "partitioned or its disk hangs; `chubby_ready` is 0 in those cases.",
 	      s->healthy);
 	gauge(b, "ready",
 	      "1 while [`/readyz`](operations.md#load-balancers-probes-and-grpcurl) returns 200.",
 	      s->healthy && s->why_unready == NULL);
 	gauge(b, "is_master", "1 on the master.", s->master == s->replica);
 	gauge(b, "known_master",
-	      "ID of the master according to this replica. If it is 0 on all replicas, the cell is unavailable.",
+	      "ID of the master according to this replica. If it is 0 on all "
+	      "replicas, the cell is unavailable.",
 	      s->master);
 	gauge(b, "epoch",
 	      "The current epoch, which increases with each new master, like a term in Raft.",
 	      s->epoch);
 	gauge(b, "failures_tolerated",
-	      "How many more replicas can fail without loss of quorum. The master's value is the most accurate.",
+	      "How many more replicas can fail without loss of quorum. The master's "
+	      "value is the most accurate.",
 	      s->tolerates);
-	name = begin_gauge(
-		b, "commit_stalled",
-		"1 while this replica observes that the cell is [not committing](alerts.md#chubbynotcommitting). The `cause` label is the likely cause, or `none`. The `suspect` label is the replica to examine, or 0.");
+	name = begin_gauge(b, "commit_stalled",
+			   "1 while this replica observes that the cell is [not "
+			   "committing](alerts.md#chubbynotcommitting). The `cause` label is the "
+			   "likely cause, or `none`. The `suspect` label is the replica to "
+			   "examine, or 0.");
 	add(b, "chubby_%s{cause=\"%s\",suspect=\"%u\"} %d\n", name,
 	    s->stall.cause != NULL ? s->stall.cause : "none", s->stall.suspect,
 	    s->stall.cause != NULL);
@@ -184,10 +190,10 @@ static void add_peers(const struct web_snapshot *s, struct buffer *b)
 	peer_gauge(b, "peer_voting",
 		   "1 if the peer votes. A new replica starts voting once it has caught up.", s,
 		   PEER_VOTING);
-	peer_gauge(
-		b, "peer_lag_slots",
-		"The peer's replication lag in log entries, as of half a second ago. A few hundred is normal under load.",
-		s, PEER_LAG);
+	peer_gauge(b, "peer_lag_slots",
+		   "The peer's replication lag in log entries, as of half a second ago. "
+		   "A few hundred is normal under load.",
+		   s, PEER_LAG);
 	peer_gauge(b, "peer_silent_seconds",
 		   "Time since the last message from the peer, or -1 if there has been none.", s,
 		   PEER_SILENCE);
@@ -219,10 +225,10 @@ static void add_latencies(const struct web_snapshot *s, struct buffer *b)
 {
 	const char *name;
 
-	histogram(
-		b, "commit_seconds",
-		"Histogram of commit latency, from proposing a log entry to applying it (master only).",
-		&s->times.commit);
+	histogram(b, "commit_seconds",
+		  "Histogram of commit latency, from proposing a log entry to applying "
+		  "it (master only).",
+		  &s->times.commit);
 	histogram(b, "log_sync_seconds",
 		  "Histogram of the time to make a log write durable on this replica's disk.",
 		  &s->times.log_sync);
@@ -265,15 +271,16 @@ static void add_storage(const struct web_snapshot *s, struct buffer *b)
 	      "The cell's [capacity](sizing.md#capacity), or 0 if no limit applies yet.",
 	      s->capacity_bytes);
 	gauge(b, "backup_last_success_timestamp_seconds",
-	      "Unix time of the last successful [scheduled backup](backup.md#scheduled-backups), or 0 if there is none.",
+	      "Unix time of the last successful [scheduled "
+	      "backup](backup.md#scheduled-backups), or 0 if there is none.",
 	      (uint64_t)s->backup_unix_ms / 1000);
 	gauge(b, "backup_last_size_bytes", "Size of the last successful scheduled backup.",
 	      s->backup_bytes);
 	if (!s->encrypted)
 		return;
-	name = begin_gauge(
-		b, "certificate_expires_seconds",
-		"Time until the certificate expires. The `port` label is `clients` or `peers`. Exported only with TLS.");
+	name = begin_gauge(b, "certificate_expires_seconds",
+			   "Time until the certificate expires. The `port` label is `clients` or "
+			   "`peers`. Exported only with TLS.");
 	add(b, "chubby_%s{port=\"clients\"} %lld\n", name, (long long)s->client_certificate_left_s);
 	add(b, "chubby_%s{port=\"peers\"} %lld\n", name, (long long)s->peer_certificate_left_s);
 }

@@ -47,10 +47,10 @@ static bool is_nearly_full(double ratio)
 /* Manual: Cell health. */
 static void add_health(const struct readings *v, struct web_metric_list *list)
 {
-	web_gauge(
-		list, "disk_write_seconds",
-		"Current latency of a durable write, or the age of an overdue write. Measured even while the cell is idle.",
-		seconds(v->disk_write_ns));
+	web_gauge(list, "disk_write_seconds",
+		  "Current latency of a durable write, or the age of an overdue write. "
+		  "Measured even while the cell is idle.",
+		  seconds(v->disk_write_ns));
 	web_counter(list, "elections_total", "Completed elections.", (double)v->meters->elections);
 }
 
@@ -70,37 +70,38 @@ static void add_locks(const struct readings *v, struct web_metric_list *list)
 	web_counter(list, "claims_expired_total",
 		    "Claims that expired while holding a lock. They do not count as lost locks.",
 		    (double)v->meters->claims_expired);
-	web_gauge(
-		list, "claim_next_expiry_seconds",
-		"The shortest remaining time of any claim, or 0 if there are none. A waiting claim has at most 10 seconds.",
-		(double)v->claim_next_expiry_s);
+	web_gauge(list, "claim_next_expiry_seconds",
+		  "The shortest remaining time of any claim, or 0 if there are none. A "
+		  "waiting claim has at most 10 seconds.",
+		  (double)v->claim_next_expiry_s);
 	web_counter(list, "sessions_expired_total", "Expired sessions.",
 		    (double)v->meters->sessions_expired);
-	web_counter(
-		list, "sessions_died_total",
-		"Sessions that ended because `chubby reap` reported their process dead. They do not count as expired.",
-		(double)v->meters->sessions_died);
-	web_gauge(
-		list, "gateways",
-		"On the master, the number of gateways that have renewed ZooKeeper sessions with it.",
-		(double)v->gateways);
+	web_counter(list, "sessions_died_total",
+		    "Sessions that ended because `chubby reap` reported their process "
+		    "dead. They do not count as expired.",
+		    (double)v->meters->sessions_died);
+	web_gauge(list, "gateways",
+		  "On the master, the number of gateways that have renewed ZooKeeper "
+		  "sessions with it.",
+		  (double)v->gateways);
 }
 
 static void add_deadlocks(const struct survey_deadlocks *d, struct web_metric_list *list)
 {
 	const int64_t age_ms = d->count > 0 ? clock_wall_unix_ms() - d->oldest_unix_ms : 0;
 
-	web_gauge(
-		list, "deadlocks",
-		"On the master, the number of [deadlocks](deadlocks.md). The search is repeated every five seconds, and takes longer if there are thousands of waiters.",
-		d->count);
+	web_gauge(list, "deadlocks",
+		  "On the master, the number of [deadlocks](deadlocks.md). The search "
+		  "is repeated every five seconds, and takes longer if there are "
+		  "thousands of waiters.",
+		  d->count);
 	web_gauge(list, "deadlock_oldest_seconds",
 		  "On the master, the age of the oldest deadlock, or 0 if there is none.",
 		  age_ms > 0 ? (double)age_ms / 1000 : 0);
-	web_gauge(
-		list, "deadlock_search_incomplete",
-		"1 if the master may have missed deadlocks, because the contended locks have more than 262,144 holders and waiters.",
-		d->is_incomplete);
+	web_gauge(list, "deadlock_search_incomplete",
+		  "1 if the master may have missed deadlocks, because the contended "
+		  "locks have more than 262,144 holders and waiters.",
+		  d->is_incomplete);
 }
 
 static void add_caches(const struct master_counters *calls, struct web_metric_list *list)
@@ -112,10 +113,10 @@ static void add_caches(const struct master_counters *calls, struct web_metric_li
 		    (double)calls->cache_leases);
 	web_counter(list, "invalidations_total", "Cache entries invalidated.",
 		    (double)calls->invalidations);
-	web_gauge(
-		list, "changes_waiting",
-		"Changes waiting for cache invalidation, including later changes of the same sessions.",
-		(double)calls->changes_waiting);
+	web_gauge(list, "changes_waiting",
+		  "Changes waiting for cache invalidation, including later changes of "
+		  "the same sessions.",
+		  (double)calls->changes_waiting);
 	web_counter(list, "changes_waited_total",
 		    "Changes that had to wait for cache invalidation.",
 		    (double)calls->changes_waited);
@@ -139,20 +140,21 @@ static void add_calls(const struct readings *v, struct web_metric_list *list)
 
 		if (strcmp(reason, "UNKNOWN") == 0)
 			continue;
-		m = web_counter(
-			list, "refusals_total",
-			"Error responses. The `reason` label is a protocol code such as `BUSY`, `PERMISSION_DENIED` or `NOT_MASTER`. Most occur in normal operation.",
-			(double)v->meters->refusals[i]);
+		m = web_counter(list, "refusals_total",
+				"Error responses. The `reason` label is a protocol code such as "
+				"`BUSY`, `PERMISSION_DENIED` or `NOT_MASTER`. Most occur in normal "
+				"operation.",
+				(double)v->meters->refusals[i]);
 		web_metric_label(m, "reason", bytes_of_text(reason));
 	}
 }
 
 static void add_client_limits(const struct readings *v, struct web_metric_list *list)
 {
-	web_counter(
-		list, "limited_sessions_total",
-		"Sessions rejected by the [per-client limit](access.md#per-client-limits) on open sessions.",
-		(double)v->calls.limited_sessions);
+	web_counter(list, "limited_sessions_total",
+		    "Sessions rejected by the [per-client "
+		    "limit](access.md#per-client-limits) on open sessions.",
+		    (double)v->calls.limited_sessions);
 	web_counter(list, "limited_new_sessions_total",
 		    "Sessions rejected by the per-client limit on new sessions per second.",
 		    (double)v->calls.limited_new_sessions);
@@ -171,10 +173,10 @@ static void add_client_limits(const struct readings *v, struct web_metric_list *
 	web_counter(list, "tls_slowed_total",
 		    "Times that a client was [throttled](access.md#connection-limits).",
 		    (double)v->net.tls_slowed);
-	web_counter(
-		list, "tls_closed_total",
-		"Connections closed because the client had too many, or did nothing but reset streams.",
-		(double)v->net.tls_closed);
+	web_counter(list, "tls_closed_total",
+		    "Connections closed because the client had too many, or did nothing "
+		    "but reset streams.",
+		    (double)v->net.tls_closed);
 }
 
 /* Manual: Latency and clocks. */
@@ -183,18 +185,19 @@ static void add_clocks(const struct readings *v, struct web_metric_list *list)
 	web_gauge(list, "loop_longest_seconds",
 		  "Longest iteration in the last minute, including time spent waiting for a CPU.",
 		  seconds(v->longest_turn_ns));
-	web_gauge(
-		list, "lease_seconds",
-		"How long a master may normally serve without hearing from a quorum (`lease-ms`). Event loop iterations must be much shorter than this.",
-		seconds(v->lease_ns));
-	web_gauge(
-		list, "current_lease_seconds",
-		"The lease that is in use. It exceeds `lease-ms` while [replicas answer late](design.md#timeouts).",
-		seconds(v->current_lease_ns));
-	web_gauge(
-		list, "clock_rate_ppm",
-		"How much faster the system clock ran over the last hour than the hardware counter that times leases, in parts per million. 0 until enough data is available.",
-		(double)v->clock_rate_ppm);
+	web_gauge(list, "lease_seconds",
+		  "How long a master may normally serve without hearing from a quorum "
+		  "(`lease-ms`). Event loop iterations must be much shorter than this.",
+		  seconds(v->lease_ns));
+	web_gauge(list, "current_lease_seconds",
+		  "The lease that is in use. It exceeds `lease-ms` while [replicas "
+		  "answer late](design.md#timeouts).",
+		  seconds(v->current_lease_ns));
+	web_gauge(list, "clock_rate_ppm",
+		  "How much faster the system clock ran over the last hour than the "
+		  "hardware counter that times leases, in parts per million. 0 until "
+		  "enough data is available.",
+		  (double)v->clock_rate_ppm);
 }
 
 /* Manual: Disk, files, certificates. */
@@ -210,16 +213,16 @@ static void add_storage(const struct readings *v, struct web_metric_list *list)
 		  (double)v->capacity_bytes);
 	web_counter(list, "backup_failures_total", "Failed scheduled backups.",
 		    (double)v->backup_failures);
-	web_gauge(
-		list, "damage_set_aside",
-		"Number of [`damaged-…` directories](damage.md), counted at startup and whenever damage is found.",
-		(double)v->damage_set_aside);
+	web_gauge(list, "damage_set_aside",
+		  "Number of [`damaged-…` directories](damage.md), counted at startup "
+		  "and whenever damage is found.",
+		  (double)v->damage_set_aside);
 	web_gauge(list, "log_damaged", "1 if the running replica has found corruption in its log.",
 		  (double)v->is_log_damaged);
-	web_gauge(
-		list, "states_differ",
-		"1 while the replicas' [states are inconsistent](damage.md#inconsistent-state) and no majority agrees.",
-		(double)v->is_split);
+	web_gauge(list, "states_differ",
+		  "1 while the replicas' [states are "
+		  "inconsistent](damage.md#inconsistent-state) and no majority agrees.",
+		  (double)v->is_split);
 	web_counter(list, "scrub_rounds_total",
 		    "Completed [scrubbing](damage.md#background-scrubbing) passes.",
 		    (double)v->disk.scrub_rounds);
@@ -228,10 +231,10 @@ static void add_storage(const struct readings *v, struct web_metric_list *list)
 		    (double)v->audit.lines);
 	web_counter(list, "audit_dropped_total", "Audit log records dropped.",
 		    (double)v->audit.dropped);
-	web_gauge(
-		list, "issuer_broken",
-		"1 if a [canary certificate](security.md#detect-a-replaced-ca) is untrusted or expired.",
-		(double)v->is_issuer_broken);
+	web_gauge(list, "issuer_broken",
+		  "1 if a [canary certificate](security.md#detect-a-replaced-ca) is "
+		  "untrusted or expired.",
+		  (double)v->is_issuer_broken);
 }
 
 /* Directories and clients are named only when they need attention, so that labels rarely change. */
@@ -243,7 +246,10 @@ static void add_quotas(const struct readings *v, struct web_metric_list *list)
 	for (uint32_t i = 0; i < QUOTAS_NAMED_MAX && (i == 0 || i < v->quotas_nearly_full); i++) {
 		struct web_metric *m = web_gauge(
 			list, "quota_usage_ratio",
-			"A directory's usage divided by its size quota or node quota, whichever ratio is higher. The `directory` label names the ten fullest directories at 0.8 or above, without `/ls/CELL`. If there are none, one series with an empty label gives the highest ratio.",
+			"A directory's usage divided by its size quota or node quota, "
+			"whichever ratio is higher. The `directory` label names the ten "
+			"fullest directories at 0.8 or above, without `/ls/CELL`. If there "
+			"are none, one series with an empty label gives the highest ratio.",
 			v->fullest[i].ratio);
 
 		web_metric_label(m, "directory",
@@ -254,10 +260,13 @@ static void add_quotas(const struct readings *v, struct web_metric_list *list)
 static void add_expiring_client(const struct wire_expiring_client *c, struct web_metric_list *list)
 {
 	const int64_t left_s = c->until_unix_s - clock_wall_unix_ms() / 1000;
-	struct web_metric *m = web_gauge(
-		list, "client_certificate_expires_seconds",
-		"Time until the first certificate of a connected client expires, or +Inf without clients. The `principal` label names the client if the time is below `client-expiry-warning`, and is empty otherwise. Exported only with TLS.",
-		c->until_unix_s != 0 ? (double)left_s : (double)INFINITY);
+	struct web_metric *m =
+		web_gauge(list, "client_certificate_expires_seconds",
+			  "Time until the first certificate of a connected client expires, or "
+			  "+Inf without clients. The `principal` label names the client if the "
+			  "time is below `client-expiry-warning`, and is empty otherwise. "
+			  "Exported only with TLS.",
+			  c->until_unix_s != 0 ? (double)left_s : (double)INFINITY);
 
 	web_metric_label(m, "principal", c->is_due ? c->principal : BYTES_NONE);
 }

@@ -2,7 +2,7 @@
 #ifndef CHUBBY_REPLICA_METRICS_H
 #define CHUBBY_REPLICA_METRICS_H
 
-#include "web/metrics.h"
+#include "web/web.h"
 
 struct replica;
 
