@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "admin/doctor.h"
+#include "admin/doctor/doctor.h"
 
 static void old_and_new_words(void **state)
 {

@@ -1,5 +1,5 @@
 /* chubby doctor: checks that clients cannot create or take over nodes in the root directory. */
-#include "doctor_access.h"
+#include "doctor.h"
 
 #include "base/check.h"
 

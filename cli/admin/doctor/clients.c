@@ -1,5 +1,5 @@
 /* chubby doctor: finds the connected client whose certificate expires first. */
-#include "admin.h"
+#include "admin/admin.h"
 #include "base/check.h"
 #include "doctor.h"
 

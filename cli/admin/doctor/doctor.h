@@ -4,6 +4,7 @@
 #ifndef CHUBBY_CLI_DOCTOR_H
 #define CHUBBY_CLI_DOCTOR_H
 
+#include "admin/operator.h"
 #include "wire/message.h"
 
 /* Returns what to do about the trouble that a replica in this state reports. `majority`: enough
@@ -26,5 +27,10 @@ extern const char doctor_clients_advice[];
  * the disk hangs, a thread keeps using `directory`. */
 char *doctor_session_files_problem(char *directory);
 extern const char doctor_session_files_advice[];
+
+enum root_access { ROOT_UNKNOWN, ROOT_OPEN, ROOT_CLOSED };
+/* Asks the master whether every client may write the root directory, or change its ACLs. */
+enum root_access doctor_root_access(struct chubby_operator *o, int64_t timeout_ns);
+extern const char doctor_root_advice[];
 
 #endif

@@ -12,9 +12,8 @@
 #include "base/time.h"
 #include "base/version.h"
 #include "doctor.h"
-#include "doctor_access.h"
-#include "admin.h"
-#include "status_capacity.h"
+#include "admin/admin.h"
+#include "admin/status_capacity.h"
 #include "support/session_file.h"
 
 #define SERVER_TIMEOUT_MS 1500
