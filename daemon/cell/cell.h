@@ -73,6 +73,7 @@
 #define CELL_FORMAT_DELAY_MARKS 9  /* cell_meta.delay_marks */
 #define CELL_FORMAT_ABSENCE 9      /* lock_waiter.is_absent */
 #define CELL_FORMAT_RESTORE_WAIT 9 /* cell_meta.restore_wait */
+#define CELL_FORMAT_CONTAINERS 9   /* an empty container is admitted as part of a lock */
 #define CELL_FORMAT_HISTORY_KEPT 9 /* a lower derived capacity does not trim the history */
 #define CELL_FORMAT_OPEN_LOCK 8    /* NODE_CREATE may acquire, and CLOSE may delete */
 #define CELL_FORMAT_PARTS 8        /* change.part, and entry.ends_guests_atomically */

@@ -31,8 +31,6 @@
  * accepts a large Change that deletes nodes. */
 #define STAGED_FREE_BYTES ((uint64_t)8 << 20)
 
-#define CELL_FORMAT_CONTAINERS 9 /* an empty container is admitted as part of a lock */
-
 RB_HEAD(subtree_tree, subtree);
 
 enum queue_part {
