@@ -26,9 +26,9 @@ clock_watch_dep = declare_dependency(link_with: clock_watch,
 # A library of its own, so that tests can fill disks and files that are smaller than real ones.
 audit_lib = static_library('audit', files('replica/report/audit.c', 'replica/report/audit_line.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [cell_dep, threads_dep])
-board_lib = static_library('board', files('replica/report/board.c', 'replica/report/board_cycles.c',
-    'replica/report/board_gateways.c', 'replica/report/board_lookup.c', 'replica/report/board_queues.c',
-    'replica/report/board_history.c', 'replica/report/board_json.c', 'replica/report/board_recipes.c'),
+board_lib = static_library('board', files('replica/board/board.c', 'replica/board/board_cycles.c',
+    'replica/board/board_gateways.c', 'replica/board/board_lookup.c', 'replica/board/board_queues.c',
+    'replica/board/board_history.c', 'replica/board/board_json.c', 'replica/board/board_recipes.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [base_dep])
 board_dep = declare_dependency(link_with: board_lib, include_directories: [lib_inc, daemon_inc],
   dependencies: [cell_dep, wire_dep, threads_dep])

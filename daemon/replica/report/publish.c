@@ -10,7 +10,7 @@
 
 #include "replica/report/metrics.h"
 #include "wire/path.h"
-#include "replica/report/board_lookup.h"
+#include "replica/board/board_lookup.h"
 
 /* Pause between two steps of a board, and between two boards. The time that the last board took is
  * added to the second one. */

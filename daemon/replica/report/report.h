@@ -2,7 +2,6 @@
  * report: what the replica shows of itself and of its cell. Nothing here changes either.
  *
  *   publish.c         answers `chubby status`; figures for the web pages; a message for systemd
- *   board.c           locks and sessions for the status page
  *   metrics.c         declares the metrics
  *   survey.c          finds deadlocks for the metrics
  *   meters.c          counts of its own work, and the latest events
@@ -17,7 +16,7 @@
 
 #include "net/net.h"
 #include "replica/report/audit.h"
-#include "replica/report/board.h"
+#include "replica/board/board.h"
 #include "replica/report/meters.h"
 #include "replica/report/survey.h"
 #include "support/service.h"

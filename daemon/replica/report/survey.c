@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "replica/report/board_cycles.h"
+#include "replica/board/board_cycles.h"
 #include "wire/path.h"
 
 void survey_release(struct survey *s)

@@ -10,10 +10,10 @@
 #include <time.h>
 
 #include "base/rng.h"
-#include "replica/report/board.h"
-#include "replica/report/board_cycles.h"
-#include "replica/report/board_lookup.h"
-#include "replica/report/board_queues.h"
+#include "replica/board/board.h"
+#include "replica/board/board_cycles.h"
+#include "replica/board/board_lookup.h"
+#include "replica/board/board_queues.h"
 
 #define MANY 100000
 #define STEP_MOST_NS (20 * NS_PER_MS)

@@ -1,4 +1,4 @@
-#include "replica/report/board_queues.h"
+#include "replica/board/board_queues.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/formats/json.h"
 #include "base/formats/recipe_nodes.h"
-#include "replica/report/board_json.h"
+#include "replica/board/board_json.h"
 
 struct cursor {
 	uint8_t text[CELL_NUMBERED_PATH_BYTES];

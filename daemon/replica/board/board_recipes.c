@@ -1,4 +1,4 @@
-#include "replica/report/board_recipes.h"
+#include "replica/board/board_recipes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 #include "base/formats/json.h"
 #include "base/formats/recipe_nodes.h"
 #include "base/units.h"
-#include "replica/report/board_json.h"
+#include "replica/board/board_json.h"
 
 #define WAITERS_SHOWN 3
 

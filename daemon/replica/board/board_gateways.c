@@ -1,9 +1,9 @@
-#include "replica/report/board_gateways.h"
+#include "replica/board/board_gateways.h"
 
 #include <inttypes.h>
 
 #include "base/formats/json.h"
-#include "replica/report/board_json.h"
+#include "replica/board/board_json.h"
 #include "wire/message.h"
 
 bool gateway_survey_search(struct gateway_survey *s, const struct cell *cell)

@@ -1,4 +1,4 @@
-#include "replica/report/board_cycles.h"
+#include "replica/board/board_cycles.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

@@ -1,10 +1,10 @@
-#include "replica/report/board_history.h"
+#include "replica/board/board_history.h"
 
 #include <inttypes.h>
 
 #include "base/check.h"
 #include "base/formats/json.h"
-#include "replica/report/board_json.h"
+#include "replica/board/board_json.h"
 #include "wire/path.h"
 
 /* Size from which on no hold is begun. The maximum has room for the longest lock and one hold. */

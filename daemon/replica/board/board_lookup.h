@@ -9,7 +9,7 @@
 #ifndef CHUBBY_REPLICA_BOARD_LOOKUP_H
 #define CHUBBY_REPLICA_BOARD_LOOKUP_H
 
-#include "replica/report/board_history.h"
+#include "replica/board/board_history.h"
 #include "web/web.h"
 
 #define BOARD_PAGE_ROWS 25

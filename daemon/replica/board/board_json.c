@@ -1,4 +1,4 @@
-#include "replica/report/board_json.h"
+#include "replica/board/board_json.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Picks the locks and sessions of a board and writes them, a little at a time. */
-#include "replica/report/board.h"
+#include "replica/board/board.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -7,11 +7,11 @@
 
 #include "base/check.h"
 #include "base/formats/json.h"
-#include "replica/report/board_cycles.h"
-#include "replica/report/board_gateways.h"
-#include "replica/report/board_json.h"
-#include "replica/report/board_queues.h"
-#include "replica/report/board_recipes.h"
+#include "replica/board/board_cycles.h"
+#include "replica/board/board_gateways.h"
+#include "replica/board/board_json.h"
+#include "replica/board/board_queues.h"
+#include "replica/board/board_recipes.h"
 
 /* Locks in use among which those without waiters are picked. */
 #define LOOKED_MAX 32768

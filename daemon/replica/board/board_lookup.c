@@ -1,4 +1,4 @@
-#include "replica/report/board_lookup.h"
+#include "replica/board/board_lookup.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,8 +7,8 @@
 #include "base/check.h"
 #include "base/formats/json.h"
 #include "base/units.h"
-#include "replica/report/board_json.h"
-#include "replica/report/board_recipes.h"
+#include "replica/board/board_json.h"
+#include "replica/board/board_recipes.h"
 
 /* No row is begun from this size on. The maximum has room for the longest row. */
 #define TEXT_ENOUGH_BYTES ((size_t)48 << 10)
