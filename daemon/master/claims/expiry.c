@@ -29,12 +29,6 @@ void claims_begin(struct master *m)
 	claim_stamps_reset(&m->claims.stamps, m->epoch);
 }
 
-int64_t master_claim_clock_ms(const struct master *m)
-{
-	return m->serving ? claim_clock_ms(&m->claims.clock, m->session_now_ns)
-			  : cell_meta(m->cell)->claim_clock_ms;
-}
-
 static bool logs_delays(const struct master *m)
 {
 	return m->delays.count > 0 && cell_meta(m->cell)->format >= CELL_FORMAT_DELAY_MARKS;

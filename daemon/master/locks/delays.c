@@ -61,6 +61,12 @@ static struct lock_delay heap_pop(struct lock_delays *d)
 
 /* ---- when they began ------------------------------------------------------------------------ */
 
+int64_t master_claim_clock_ms(const struct master *m)
+{
+	return m->serving ? claim_clock_ms(&m->claims.clock, m->session_now_ns)
+			  : cell_meta(m->cell)->claim_clock_ms;
+}
+
 static void beginning_note(struct master *m, struct revision began)
 {
 	struct lock_delays *d = &m->delays;

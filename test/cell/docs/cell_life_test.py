@@ -49,7 +49,7 @@ def check_isolation(world):
 @case
 def life():
     """set up a cell, add a team, replace a machine, and restore the last scheduled backup"""
-    if os.geteuid() != 0 or Path("/proc/self/uid_map").read_text(encoding="ascii").split()[2] == "1":
+    if Path("/proc/self/uid_map").read_text(encoding="ascii").split()[2] == "1":
         raise cases.Skipped("the replicas run as another user, which needs root")
     cells.needs_plain_build("the programs are copied to other machines")
     with machines([f"10.0.0.{i}" for i in (1, 2, 3, 4)]) as world:
