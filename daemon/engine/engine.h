@@ -317,7 +317,7 @@ struct epoch engine_epoch(const struct engine *e);
 /* Returns whether the replica may answer reads: the lease of its mastership runs. */
 bool engine_serves(const struct engine *e, int64_t now_ns);
 /* Finds a slot up to which the log has every write that the cell acknowledged before `since_ns`.
- * False: no master has confirmed one since then. A follower learns it within about a second. */
+ * False: no master has confirmed one since then. A follower learns it within two seconds. */
 bool engine_horizon(const struct engine *e, int64_t since_ns, int64_t now_ns,
 		    struct slot *ret_slot);
 enum wire_replica_state engine_state(const struct engine *e);

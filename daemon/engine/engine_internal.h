@@ -459,4 +459,8 @@ void snapshot_peer_lost(struct engine *e, struct replica_id peer);
 void snapshot_tick(struct engine *e, int64_t now_ns);
 int64_t snapshot_next_tick(const struct engine *e);
 
+/* horizon.c: says in a gossip whether its watermark is a horizon for that peer. */
+void horizon_tell(const struct engine *e, const struct engine_peer *p, int64_t now_ns,
+		  struct codec_gossip *g);
+
 #endif

@@ -338,8 +338,6 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		.revision = cell_meta(e->cell)->revision.n,
 		.chosen = paxos_chosen(e->paxos).n,
 		.state = engine_state(e),
-		.serves = engine_serves(e, at.now_ns),
-		.tells_serves = true,
 		.version = bytes_of_text(e->config.version),
 		.format = ENGINE_FORMAT,
 		.write_ns = paxos_write_ns(e->paxos, at.now_ns),
@@ -368,6 +366,7 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		if (!e->peers[i].connected)
 			continue;
 		distance_tell(&e->peers[i].distance, at.now_ns, &g);
+		horizon_tell(e, &e->peers[i], at.now_ns, &g);
 		stop_wait_tell(e, &e->peers[i], at.now_ns, &g);
 		engine_peer_message(e, e->peers[i].replica, PEER_GOSSIP)->gossip = g;
 	}

@@ -57,11 +57,39 @@ static void a_partitioned_master_has_none(void **state)
 	release(c);
 }
 
+/* The master does not hear the follower, so its fast clock moves the echo ahead. */
+static void a_fast_master_cannot_postdate_its_gossip(void **state)
+{
+	struct simulated_cell *c = mem_zalloc(sizeof(*c));
+	uint32_t master, follower;
+	struct slot horizon;
+
+	(void)state;
+	c->distance_ns = 50 * NS_PER_MS;
+	make(c, 3);
+	run(c, 3 * NS_PER_S);
+	master = master_of(c);
+	follower = (master + 1) % 3;
+	sim_clock_change_rate(&c->replicas[master].host->clock, c->world->now_ns,
+			      DRIFT_PPM_DEFAULT);
+	c->world->net.cut[follower][master]++;
+	for (int i = 0; i < 3000; i++) {
+		const int64_t since_ns = now(&c->replicas[follower]).now_ns;
+
+		/* Whatever arrives in this time was sent before it. */
+		run(c, 20 * NS_PER_MS);
+		assert_false(horizon_of(c, follower, since_ns, &horizon));
+	}
+	assert_int_equal(master_of(c), master);
+	release(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_follower_waits_for_fresh_news),
 		cmocka_unit_test(a_partitioned_master_has_none),
+		cmocka_unit_test(a_fast_master_cannot_postdate_its_gossip),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
