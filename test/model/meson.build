@@ -74,6 +74,9 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'shard_gate': ['calls', 'delays', 'holds', 'answers', 'returns', 'limits', 'outlasts'],
     'shard_handover': ['keeps', 'earlier', 'yields', 'announces', 'stays', 'returns'],
     'resync': ['holds', 'earliest', 'absence', 'parent'],
+    'horizon': ['leased', 'echoes', 'margin', 'fresh', 'boots', 'applies'],
+    'restore_wait': ['bars', 'stored', 'continues', 'slows', 'compares', 'logs', 'repeats',
+      'grants'],
     'stop': ['fresh', 'claims', 'yields', 'ordered'],
     'lease': ['stored', 'expired', 'inherits', 'forgets', 'echoes', 'renews', 'vetted'],
     'clocks': ['distrusts', 'waits', 'copies', 'inherits']}
