@@ -134,11 +134,29 @@ static void claims_expire(struct host *h)
 	CHECK(cell_claim_count(h->cell) == 0);
 }
 
+/* The wait of a restored cell ends while all claims wait, each for a lock of its own. */
+static void restore_wait_ends(struct host *h)
+{
+	const uint32_t count = sized(h, CLAIMS_MAX);
+
+	host_serve(h);
+	cell_restore_wait_begin(h->cell, NS_PER_S / NS_PER_MS);
+	for (uint32_t i = 0; i < count; i++)
+		put_claim(h, new_path(h, PATH_LONG), i, LOCK_EXCLUSIVE, CLAIM_LIFE_MAX_MS);
+	CHECK(cell_lock_totals(h->cell).waiters == count);
+	host_measure(h);
+	for (int i = 0; i < 300 && cell_restore_wait_bars(h->cell, NULL); i++)
+		host_pass(h, 10 * NS_PER_MS);
+	host_settle(h);
+	CHECK(!cell_restore_wait_bars(h->cell, NULL) && cell_lock_totals(h->cell).waiters == 0);
+}
+
 const struct limit_row claim_rows[] = {
 	ROW(deep_nodes_claimed, .methods = {MESSAGE_CLAIM, MESSAGE_EXTEND, MESSAGE_UNCLAIM},
 	    .entries = {ENTRY_CLAIM, ENTRY_EXTEND, ENTRY_UNCLAIM}, .kept_mib = 4, .divisor = 2),
 	ROW(crowd_of_claims_granted, .methods = {MESSAGE_UNCLAIM}, .kept_mib = 20, .divisor = 30),
 	ROW(crowd_of_claims_passed_over, .methods = {MESSAGE_CLAIM}, .kept_mib = 20, .divisor = 30),
 	ROW(claims_expire, .entries = {ENTRY_CLAIM_CLOCK}, .kept_mib = 8, .divisor = 40),
+	ROW(restore_wait_ends, .entries = {ENTRY_CLAIM_CLOCK}, .kept_mib = 20, .divisor = 40),
 	{0},
 };
