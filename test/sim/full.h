@@ -377,7 +377,7 @@ void sim_order_applied(struct world *w, struct sim_app *a, const struct entry *e
 
 /* ---- app_history.c -------------------------------------------------------------------------- */
 
-struct sim_history *sim_history_new(void);
+struct sim_history *sim_history_new(const struct world *w);
 void sim_history_free(struct sim_history *k);
 /* Records a call that was answered. */
 void sim_history_replied(struct world *w, const struct sim_app *a, const struct app_op *op,

@@ -26,6 +26,8 @@
 
 #define UNTIL_DEFAULT_NS (60 * NS_PER_S)
 #define RESTORED_UNTIL_NS (25 * NS_PER_S)
+/* The wait runs only while a master serves, so most of it may be left when the faults stop. */
+#define RESTORED_WAITING_UNTIL_NS (120 * NS_PER_S)
 #define UNTIL_MIN_S 20
 #define UNTIL_MAX_S 3000
 #define CLIENTS_DEFAULT 8 /* clients that speak to the cell itself */
@@ -225,9 +227,10 @@ static bool run_restored(const struct arguments *a, struct world *over, uint64_t
 
 	if (over->undetectable > 0 || !sim_origin_make(over, &origin))
 		return true;
-	o.profile = sim_profile_find("bare");
+	/* Only daemon/master ends the wait of a restored cell. */
+	o.profile = sim_profile_find(origin.wait_ms > 0 ? "crash" : "bare");
 	o.clients = CLIENTS_DEFAULT;
-	o.until_ns = RESTORED_UNTIL_NS;
+	o.until_ns = origin.wait_ms > 0 ? RESTORED_WAITING_UNTIL_NS : RESTORED_UNTIL_NS;
 	o.origin = &origin;
 	w = mem_zalloc(sizeof(*w));
 	passed = run_world(w, &o, seed, t) && verdict(over, seed);
@@ -262,7 +265,7 @@ static int usage(void)
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
 		"          replace rollback spoilt unreached transfer gateways guests\n"
 		"          gray gray-chaos overload neighbours claims claims-chaos deaths lines\n"
-		"          of the cell alone: bare calm liar busy wild\n");
+		"          of the cell alone: bare calm liar busy wild restore\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {
 		if (sim_mutant_name((enum sim_mutant)i) != NULL)
 			fprintf(stderr, "mutant %d: %s\n", i, sim_mutant_name((enum sim_mutant)i));

@@ -17,8 +17,9 @@ foreach folder, names : {
   'gateways': ['answers', 'client', 'connection', 'gateway', 'guarded',
     'guests', 'jute', 'neighbours', 'past', 'requests'],
   'checks': ['app_check', 'app_history', 'app_judge', 'app_order', 'cache_check', 'cache_waits',
-    'checker', 'checker_circles', 'checker_clock', 'checker_memory', 'checker_model',
-    'checker_multi', 'checker_past', 'locker_check', 'watcher_check', 'watcher_numbers'],
+    'checker', 'checker_circles', 'checker_clock', 'checker_horizon', 'checker_memory',
+    'checker_model', 'checker_multi', 'checker_past', 'locker_check', 'watcher_check',
+    'watcher_numbers'],
   'scenario': ['scenario', 'scenario_app', 'scenario_cache', 'scenario_host', 'scenario_members',
     'scenario_watch', 'scenario_words'],
 }
@@ -101,6 +102,15 @@ test('sim-lines-long', sim_exe, args: lines + ['--seeds', '1..300'], suite: ['si
 foreach mutant : sanitized ? [] : ['670', '671', '672', '673', '674', '675']
   test('sim-lines-bites-' + mutant, sim_mutants_exe, suite: ['sim', 'slow'], timeout: 300,
     args: lines + ['--seeds', '1..100', '--mutant', mutant])
+endforeach
+
+test('sim-restore', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--profile', 'restore', '--seeds', sanitized ? '1..2' : '1..8'])
+foreach profile, mutants : {'bare': ['680', '681', '682'], 'restore': ['683', '684', '685', '686']}
+  foreach mutant : sanitized ? [] : mutants
+    test('sim-' + profile + '-bites-' + mutant, sim_mutants_exe, suite: ['sim', 'slow'],
+      timeout: 120, args: ['--profile', profile, '--seeds', '1..100', '--mutant', mutant])
+  endforeach
 endforeach
 
 # Gray faults last long, so these runs do too. At night they add up to more than 500 hours.

@@ -99,6 +99,7 @@ struct sim_profile {
 	bool lines;             /* offers of slots and jobs: lines.h */
 	bool reaper;            /* crashed apps are reported dead: reaper.h */
 	bool fills;             /* a writer keeps the cell full: capacity.h */
+	bool restores;          /* each seed is restored, and then waits: restored.h */
 	bool trims;
 	bool rolls_all_back; /* rollback.h */
 	bool full;           /* daemon/master and libchubby's session core as well: full.h */
@@ -310,6 +311,7 @@ struct host {
 	int64_t handshakes_until_ns; /* fleet.c: it is busy with handshakes until then */
 	bool gives_up;               /* its next life begins without its state */
 	struct sim_memory memory;
+	struct sim_horizon horizon;
 
 	/* The process; gone after a crash. */
 	int64_t granted_until_ns; /* the end of its extended grants, on its own clock */
@@ -521,6 +523,7 @@ struct world {
 	struct sim_rollback *rollback;
 	int64_t wall_error_ms;
 	uint64_t acked_at_calm;
+	struct slot served_slot; /* the last one that a master has applied under its lease */
 	int64_t settled_ns;
 	uint64_t applied_near_end; /* slots, at any replica: all must reach it before the end */
 	/* Times without a master, from a crash of the serving one to the next one's epoch. */

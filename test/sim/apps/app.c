@@ -349,7 +349,7 @@ static uint32_t count_with_gateways(const struct world *w)
 void sim_apps_start(struct world *w)
 {
 	w->apps = mem_zalloc(sizeof(*w->apps));
-	w->apps->history = sim_history_new();
+	w->apps->history = sim_history_new(w);
 	w->apps->changes = sim_changes_new();
 	w->apps->versions = sim_versions_new();
 	w->apps->numbers = sim_numbers_new();

@@ -10,13 +10,23 @@
 #include <string.h>
 
 #include "wire/sequencer.h"
+#include "world/restored.h"
 
 /* Numbers for the grants of one revision: what ends comes before what it makes room for. */
 #define GRANT_PLACE 1000
 
-struct sim_history *sim_history_new(void)
+struct sim_history *sim_history_new(const struct world *w)
 {
-	return mem_zalloc(sizeof(struct sim_history));
+	struct sim_history *k = mem_zalloc(sizeof(*k));
+
+	/* A restored cell begins with the locks of its backup. */
+	for (uint32_t i = 0; w->options->origin != NULL && i < APP_LOCKS; i++) {
+		const char path[] = {'/', 'l', (char)('0' + i), '\0'};
+		const struct node *n = cell_node_at(w->options->origin->cell, bytes_of_text(path));
+
+		k->instances[i] = n != NULL ? n->instance : 0;
+	}
+	return k;
 }
 
 void sim_history_free(struct sim_history *k)

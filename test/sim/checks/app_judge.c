@@ -97,6 +97,9 @@ void sim_history_judge(struct world *w)
 	struct sim_history *k = w->apps->history;
 	struct lin_report report;
 
+	/* test/lin assumes a cell that begins empty, and in which a free lock can be had. */
+	if (w->options->origin != NULL)
+		return;
 	sim_history_queues_end(w);
 	for (uint32_t i = 0; i < k->canon.count; i++)
 		if (!is_told(k, &k->canon.ops[i]))

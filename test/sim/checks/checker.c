@@ -398,6 +398,7 @@ void sim_check_step(struct host *h)
 	if (trouble != NULL)
 		sim_fail(w, "r%u master: %s", h->id.n, trouble);
 	check_masters(h);
+	sim_check_horizon(h);
 	sim_wall_clock_note(h);
 	sim_check_members(h);
 	/* The canon has one history: a run ends when a loss goes unnoticed. */
@@ -568,6 +569,8 @@ void sim_check_end(struct world *w)
 			sim_fail(w, "liveness: no master at the end");
 		return;
 	}
+	if (cell_restore_wait_bars(master->cell, NULL))
+		sim_fail(w, "liveness: the restored cell still grants no locks at the end");
 	now = sim_members_of(w, w->members->known + 1);
 	for (uint32_t i = 0; i < now->count; i++) {
 		struct host *h = sim_host(w, now->members[i].replica);

@@ -29,6 +29,14 @@ struct sim_memory {
 	struct paxos_recovered found;         /* rows owned, without values */
 };
 
+/* The horizon that a host is waiting for, as a scheduled backup would. */
+struct sim_horizon {
+	uint32_t process;  /* that asked */
+	int64_t since_ns;  /* on its own clock */
+	struct slot owed;  /* the last slot that a master may have acknowledged by then */
+	int64_t booted_ns; /* the true time at which its clock last began anew; 0: never */
+};
+
 struct checker *sim_checker_new(struct world *w);
 void sim_checker_free(struct checker *k);
 /* Checks a slot that is applied at a host. */
@@ -39,6 +47,8 @@ void sim_check_applied(struct host *h, const struct entry *e, const struct outco
 void sim_check_loaded(struct host *h);
 /* Makes the checks that follow each step of a host. */
 void sim_check_step(struct host *h);
+/* checker_horizon.c: checks the horizon that the host has learned, and asks for the next one. */
+void sim_check_horizon(struct host *h);
 /* checker_memory.c: notes what the disk held when a host's process ended. */
 void sim_memory_ended(struct host *h);
 /* Notes a message that it sends. */

@@ -230,6 +230,9 @@ void model_granted(struct world *w, struct model *m, const struct cell *c, struc
 	else if (!model_lock_admits(l, what->mode))
 		sim_fail(w, "lock %llu is granted within its lock-delay",
 			 (unsigned long long)l->instance);
+	if (w->options->origin != NULL && w->now_ns < w->options->origin->wait_ms * NS_PER_MS)
+		sim_fail(w, "lock %llu is granted while holders of the former cell may run",
+			 (unsigned long long)l->instance);
 	/* Holders that share a lock share its token. */
 	if (joins ? what->token.n != l->last_token : what->token.n <= l->last_token)
 		sim_fail(w, "lock %llu: token %llu after %llu", (unsigned long long)l->instance,
@@ -322,7 +325,8 @@ static void acquired(struct world *w, struct model *m, const struct cell *c, con
 						  r->token, e->acquire.mode, 0});
 	} else if (r->ticket.n != 0) {
 		if (l->held == 0 && l->delayed_after == LOCK_FREE &&
-		    model_first_present(l) == l->waiting)
+		    model_first_present(l) == l->waiting &&
+		    !cell_restore_wait_bars(c, cell_node(c, l->instance)))
 			sim_fail(w, "lock %llu is free and is not granted",
 				 (unsigned long long)l->instance);
 		if (l->waiting > 0 && l->waiters[l->waiting - 1].ticket >= r->ticket.n)
@@ -503,6 +507,8 @@ void sim_model_apply(struct world *w, struct model *m, const struct cell *c, con
 	if (e->kind == ENTRY_MULTI && (is_of_a_watcher(e) || is_of_a_cacher(e->multi.ops[0].path)))
 		return;
 	if (e->kind == ENTRY_MULTI) {
+		for (struct model_lock *l = m->locks; l < m->locks + SIM_LOCKS; l++)
+			l->is_barred = cell_restore_wait_bars(c, cell_node(c, l->instance));
 		model_multi(w, m, c, e, o);
 		served_check(w, m, c);
 		return;

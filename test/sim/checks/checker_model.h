@@ -27,7 +27,8 @@ struct model_lock {
 	enum lock_mode delayed_after; /* the mode of the failed hold; FREE: no lock-delay runs */
 	int64_t delay_ns;             /* duration, from when it was applied first */
 	int64_t delay_began_ns;
-	uint32_t held; /* number of holders */
+	bool is_barred; /* by the wait of a restored cell, at the time of a multi */
+	uint32_t held;  /* number of holders */
 	struct model_party holders[MODEL_QUEUE_MAX];
 	uint32_t waiting;
 	struct model_party waiters[MODEL_QUEUE_MAX];

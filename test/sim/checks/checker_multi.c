@@ -83,7 +83,7 @@ static enum error expect_acquire(struct model_lock *l, const struct entry *e,
 	if (party_find(l->holders, l->held, e->session, op->handle) < l->held ||
 	    party_find(l->waiters, l->waiting, e->session, op->handle) < l->waiting)
 		return ERROR_ALREADY_HELD;
-	if (model_first_present(l) < l->waiting || !model_lock_admits(l, op->mode))
+	if (l->is_barred || model_first_present(l) < l->waiting || !model_lock_admits(l, op->mode))
 		return ERROR_BUSY;
 	p = &l->holders[l->held++];
 	*p = (struct model_party){.session = e->session, .handle = op->handle};

@@ -158,7 +158,7 @@ static void crash(struct world *w, struct host *h)
 		power_cut(w, h);
 	/* Sometimes the whole machine restarts, and its clock with it. */
 	if (rng_chance(&w->fault_rng, 200000)) {
-		h->clock.base_true_ns = w->now_ns;
+		h->clock.base_true_ns = h->horizon.booted_ns = w->now_ns;
 		h->clock.base_local_ns = rng_between(&w->fault_rng, NS_PER_S, 100 * NS_PER_S);
 	}
 	start_later(w, h);

@@ -82,6 +82,13 @@ static const struct sim_profile profiles[] = {
 		.gray = true, .full = true, .lockers = true, .claims = true, SEVERAL,
 	},
 	{
+		/* A quiet cell, whose backup is restored with a wait under the faults of
+		 * "crash". */
+		.name = "restore",
+		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,
+		.drift_ppm = DRIFT_PPM_DEFAULT, .trims = true, .restores = true,
+	},
+	{
 		/* Offers of slots and jobs. Only masters fail, so offers must come on time. */
 		.name = "lines",
 		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,

@@ -6,6 +6,7 @@
 
 #define BACKUP_PPM 250000 /* share of the seeds with a backup */
 #define AGAIN_NS NS_PER_S
+#define WAIT_MS 8000
 
 #define ID_FIRST 2u
 #define ID_RESTORED 3u
@@ -39,7 +40,8 @@ static void take_at(struct world *w, int64_t at_ns)
 
 void sim_backup_schedule(struct world *w)
 {
-	if (w->options->origin == NULL && rng_chance(&w->backup_rng, BACKUP_PPM))
+	if (w->options->origin == NULL &&
+	    (w->options->profile->restores || rng_chance(&w->backup_rng, BACKUP_PPM)))
 		take_at(w, rng_between(&w->backup_rng, NS_PER_S, w->options->until_ns - NS_PER_S));
 }
 
@@ -102,6 +104,10 @@ bool sim_origin_make(struct world *over, struct sim_origin *ret_origin)
 	sim_state_copy(&d.state, &over->backup);
 	ret_origin->cell = sim_disk_load(over, &d);
 	restored_begin(over, ret_origin->cell);
+	if (over->options->profile->restores) {
+		ret_origin->wait_ms = WAIT_MS;
+		cell_restore_wait_begin(ret_origin->cell, WAIT_MS);
+	}
 	/* The log begins after slot 1. */
 	d.state.slot.n = 0;
 	sim_disk_save_begin(&d, ret_origin->cell, (struct slot){1});

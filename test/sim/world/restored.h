@@ -14,6 +14,7 @@ struct sim_origin {
 	struct sim_state state;     /* owned; the same on all disks */
 	struct cell *cell;          /* owned */
 	uint64_t tokens[SIM_LOCKS]; /* the newest ones of the former cell */
+	int64_t wait_ms;            /* for which it must grant no lock, in true time */
 };
 
 /* Returns the identity of this world's cell: a restored cell has an id of its own. */
