@@ -279,8 +279,8 @@ static const struct field lock_status_rows[] = {
 	U32(LockStatus, waiter_count, wire_lock_status, waiter_count),
 	MS_UP(LockStatus, lock_delay_ms, wire_lock_status, lock_delay_ns),
 	MS_UP(LockStatus, lock_delay_left_ms, wire_lock_status, lock_delay_left_ns),
-	MS_UP(LockStatus, restore_wait_ms, wire_lock_status, restore_wait_ns),
 	BYTES(LockStatus, next_parties, wire_lock_status, next_parties, WIRE_CONTENDERS_MARK_BYTES),
+	MS_UP(LockStatus, restore_wait_ms, wire_lock_status, restore_wait_ns),
 };
 const struct fields wire_lock_status = FIELDS(lock_status_rows);
 

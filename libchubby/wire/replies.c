@@ -247,12 +247,6 @@ static const struct field status_rows[] = {
 	U64(StatusReply, znode_count, reply, status.znode_count),
 	U64(StatusReply, guest_count, reply, status.guest_count),
 	U32(StatusReply, gateway_count, reply, status.gateway_count),
-	SHOWN(StatusReply, expiring_client_principal, reply, status.expiring_client.principal,
-	      WIRE_TEXT_MAX_BYTES),
-	SHOWN(StatusReply, expiring_client_host, reply, status.expiring_client.host,
-	      WIRE_ADDRESS_MAX_BYTES),
-	I64(StatusReply, expiring_client_until_unix_s, reply, status.expiring_client.until_unix_s),
-	BOOL(StatusReply, expiring_client_is_due, reply, status.expiring_client.is_due),
 	BOOL(StatusReply, no_backup_schedule, reply, status.no_backup_schedule),
 	ENUM_OR(StatusReply, stall_cause, reply, status.stall.cause, WIRE_STALL_DISTANCE,
 		WIRE_STALL_NEWER),
@@ -265,8 +259,14 @@ static const struct field status_rows[] = {
 	MESSAGES(StatusReply, znode_roots, reply, status.roots, status.root_count, &wire_znode_root,
 		 WIRE_ZNODE_ROOTS_MAX),
 	U64(StatusReply, claim_count, reply, status.claim_count),
-	MS_UP(StatusReply, restore_wait_ms, reply, status.restore_wait_ns),
 	MS_DOWN(StatusReply, current_lease_ms, reply, status.current_lease_ns),
+	MS_UP(StatusReply, restore_wait_ms, reply, status.restore_wait_ns),
+	SHOWN(StatusReply, expiring_client_principal, reply, status.expiring_client.principal,
+	      WIRE_TEXT_MAX_BYTES),
+	SHOWN(StatusReply, expiring_client_host, reply, status.expiring_client.host,
+	      WIRE_ADDRESS_MAX_BYTES),
+	I64(StatusReply, expiring_client_until_unix_s, reply, status.expiring_client.until_unix_s),
+	BOOL(StatusReply, expiring_client_is_due, reply, status.expiring_client.is_due),
 };
 
 static const struct field list_locks_rows[] = {
@@ -416,13 +416,13 @@ static const struct field init_cell_rows[] = {
 	SHOWN(InitCellReply, misfit, reply, init_cell.misfit, WIRE_TEXT_MAX_BYTES),
 	BOOL(InitCellReply, can_restore, reply, init_cell.can_restore),
 	BOOL(InitCellReply, will_join, reply, init_cell.will_join),
-	U32(InitCellReply, certified_id, reply, init_cell.certified),
 	BOOL(InitCellReply, has_backups, reply, init_cell.has_backups),
 	MESSAGE(InitCellReply, latest, reply, init_cell.latest, &wire_stored_backup),
 	SHOWN(InitCellReply, backup_warning, reply, init_cell.backup_warning, WIRE_TEXT_MAX_BYTES),
 	FIXED64(InitCellReply, staged_digest, reply, init_cell.staged_digest),
 	U64(InitCellReply, received_bytes, reply, init_cell.received_bytes),
 	BYTES(InitCellReply, data, reply, init_cell.data, WIRE_CONTENTS_MAX_BYTES),
+	U32(InitCellReply, certified_id, reply, init_cell.certified),
 };
 
 /* ---- pushes ---- */

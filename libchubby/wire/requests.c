@@ -445,7 +445,6 @@ static const struct field init_cell_rows[] = {
 	CELL(InitCellRequest),
 	ENUM(InitCellRequest, step, request, init_cell.step, WIRE_INIT_READ),
 	U32(InitCellRequest, replica_id, request, init_cell.replica),
-	BOOL(InitCellRequest, prefers_certified_id, request, init_cell.prefers_certified_id),
 	TEXT(InitCellRequest, address, request, init_cell.address, WIRE_ADDRESS_MAX_BYTES),
 	MESSAGE(InitCellRequest, plan, request, init_cell.plan, &wire_plan),
 	ENUM(InitCellRequest, source, request, init_cell.source, WIRE_SOURCE_LATEST),
@@ -453,6 +452,7 @@ static const struct field init_cell_rows[] = {
 	U64(InitCellRequest, total_bytes, request, init_cell.total_bytes),
 	BYTES(InitCellRequest, data, request, init_cell.data, WIRE_CONTENTS_MAX_BYTES),
 	BOOL(InitCellRequest, rename, request, init_cell.rename),
+	BOOL(InitCellRequest, prefers_certified_id, request, init_cell.prefers_certified_id),
 };
 
 const struct fields wire_requests[MESSAGE_KIND_END] = {
