@@ -64,7 +64,7 @@ unit_tests = {
   'wire': {
     'wait_graph': [wire_dep],
     'path': [wire_dep],
-    'quorum': [wire_dep],
+    'quorum_rule': [wire_dep],
     'wire': [wire_dep, proto_dep],
     'wire_hostile': [wire_dep],
     'wire_lanes': [wire_dep],
