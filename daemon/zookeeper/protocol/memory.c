@@ -34,15 +34,31 @@ void zk_memory_unreserve(struct zookeeper *z, struct zk_request *q)
 	q->reserved_bytes = 0;
 }
 
-/* Answers may take three quarters of what watches and requests leave. The rest is for the read
- * that begins last, with all who share it. Watches do not drain, so they never stop all reads. */
-bool zk_memory_admits_read(const struct zookeeper *z)
+/* Answers may take some eighths of what watches and requests leave. The rest is for the read that
+ * begins last, with all who share it. Watches do not drain, so they never stop all reads. */
+static bool answers_fit(const struct zookeeper *z, uint64_t eighths)
 {
 	const uint64_t max_bytes = z->config.buffered_max_bytes;
 	const uint64_t answer_bytes = (uint64_t)z->memory.output_bytes + z->memory.reserved_bytes;
 	const uint64_t other_bytes = z->figures->buffered_bytes - z->memory.output_bytes;
 
-	return answer_bytes <= max_bytes / 16 || answer_bytes / 3 * 4 + other_bytes <= max_bytes;
+	return answer_bytes <= max_bytes / 16 ||
+	       answer_bytes / eighths * 8 + other_bytes <= max_bytes;
+}
+
+bool zk_memory_admits_read(const struct zookeeper *z)
+{
+	return answers_fit(z, 6);
+}
+
+bool zk_memory_admits_modest_read(const struct zookeeper *z)
+{
+	return answers_fit(z, 7);
+}
+
+static bool lane_has_waiters(const struct zookeeper *z, enum zk_lane_kind kind)
+{
+	return timers_next(&z->turns.lanes[kind].waiting) != INT64_MAX;
 }
 
 /* Output that waits for a renewal (G8) is not the fault of the client. */
@@ -58,11 +74,11 @@ static bool is_evicted_before(const struct zookeeper_client *a, const struct zoo
 	return is_stalled(a) != is_stalled(b) ? is_stalled(a) : a->counted_bytes > b->counted_bytes;
 }
 
+/* Ends all of them: those that were spared would keep the memory at the level that delays reads. */
 static void stuck_clients_end(struct zookeeper *z)
 {
 	z->memory.sweep_ns = z->now_ns + STALLED_NS;
-	for (struct zk_link *l = z->lists[ZK_ALL]; l != NULL && !zk_memory_admits_read(z);
-	     l = l->next) {
+	for (struct zk_link *l = z->lists[ZK_ALL]; l != NULL; l = l->next) {
 		if (is_stalled(l->client) && z->now_ns - l->client->moved_ns >= STUCK_NS)
 			zk_client_end(l->client, ZOOKEEPER_END_UNREAD,
 				      bytes_of_text("other clients wait for the gateway's memory, "
@@ -72,10 +88,11 @@ static void stuck_clients_end(struct zookeeper *z)
 
 void zk_clients_fit(struct zookeeper *z)
 {
-	z->memory.delays_reads = !zk_memory_admits_read(z) &&
-				 (timers_next(&z->turns.lanes[ZK_LANE_READS].waiting) !=
-					  INT64_MAX ||
-				  z->snapshots.waiting != NULL);
+	const bool reads_wait = lane_has_waiters(z, ZK_LANE_READS) ||
+				lane_has_waiters(z, ZK_LANE_MODEST_READS) ||
+				z->snapshots.waiting != NULL;
+
+	z->memory.delays_reads = reads_wait && !zk_memory_admits_read(z);
 	if (z->memory.delays_reads && z->now_ns >= z->memory.sweep_ns)
 		stuck_clients_end(z);
 	while (z->figures->buffered_bytes > z->config.buffered_max_bytes) {

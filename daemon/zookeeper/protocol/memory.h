@@ -23,6 +23,8 @@ void zk_memory_reserve(struct zookeeper *z, struct zk_request *q);
 void zk_memory_unreserve(struct zookeeper *z, struct zk_request *q);
 /* Whether another large read may begin. */
 bool zk_memory_admits_read(const struct zookeeper *z);
+/* The same for a read of ZK_LANE_MODEST_READS, which may use more of the memory. */
+bool zk_memory_admits_modest_read(const struct zookeeper *z);
 void zk_clients_fit(struct zookeeper *z);
 int64_t zk_memory_next_tick(const struct zookeeper *z);
 

@@ -145,6 +145,25 @@ struct zookeeper_client *zk_turn_same_read(struct zookeeper *z, const struct zk_
 
 /* ---- queues --------------------------------------------------------------------------------- */
 
+/* While large reads wait for memory, a client that has read all its output does not queue behind
+ * them for a small answer. */
+static enum zk_lane_kind lane_of(const struct zookeeper_client *c, const struct zk_request *q)
+{
+	if (q->way != ZK_LOOK)
+		return ZK_LANE_WRITES;
+	if (q->room_bytes <= GUESSED_MAX_BYTES && c->output_bytes == 0 &&
+	    !zk_memory_admits_read(c->z))
+		return ZK_LANE_MODEST_READS;
+	return ZK_LANE_READS;
+}
+
+static bool lane_has_memory(const struct zookeeper *z, uint32_t kind)
+{
+	if (kind == ZK_LANE_MODEST_READS)
+		return zk_memory_admits_modest_read(z);
+	return kind != ZK_LANE_READS || zk_memory_admits_read(z);
+}
+
 void zk_turn_join(struct zookeeper_client *c, struct zk_request *q)
 {
 	struct zk_turns *turns = &c->z->turns;
@@ -157,8 +176,7 @@ void zk_turn_join(struct zookeeper_client *c, struct zk_request *q)
 	} else if (cost_bytes <= SMALL_BYTES) {
 		zk_list_add(c, ZK_IN_LINE);
 	} else {
-		zk_lane_join(&turns->lanes[q->way == ZK_LOOK ? ZK_LANE_READS : ZK_LANE_WRITES],
-			     &turn->place, cost_bytes, c);
+		zk_lane_join(&turns->lanes[lane_of(c, q)], &turn->place, cost_bytes, c);
 		if (is_sharable(q)) {
 			turn->bucket = bucket_of(turns, q);
 			DL_APPEND(*turn->bucket, turn);
@@ -197,7 +215,7 @@ struct zookeeper_client *zk_turn_first(struct zookeeper *z)
 						     ? zk_list_first(z, ZK_IN_LINE)
 						     : zk_lane_first(&turns->lanes[turns->next]);
 
-		if (c != NULL && (turns->next != ZK_LANE_READS || zk_memory_admits_read(z)))
+		if (c != NULL && lane_has_memory(z, turns->next))
 			return c;
 	}
 	return NULL;

@@ -14,7 +14,13 @@
 
 #define ZK_READER_BUCKETS 256
 
-enum zk_lane_kind { ZK_LANE_READS, ZK_LANE_WRITES, ZK_LANE_SESSIONS, ZK_LANE_COUNT };
+enum zk_lane_kind {
+	ZK_LANE_READS,
+	ZK_LANE_WRITES,
+	ZK_LANE_SESSIONS,
+	ZK_LANE_MODEST_READS, /* these pass ZK_LANE_READS while that lane waits for memory */
+	ZK_LANE_COUNT
+};
 
 /* A client's part of the scheduler. */
 struct zk_turn {

@@ -62,3 +62,14 @@ def stuck() -> None:
         assert len(reader.get("/routes")[0]) == 900000
         wait_for("an eviction", lambda: g.metrics()["disconnects_total:unread"] > 0)
         assert "other clients wait" in g.log()
+
+
+@case
+def bystander() -> None:
+    """a small read is answered while large reads wait for the memory of stuck clients"""
+    with herd(150, 900000) as (g, _), wire.Client(g.address) as reader:
+        reader.create("/settings", bytes(20000))
+        for _attempt in range(100):
+            assert len(reader.get("/settings")[0]) == 20000
+        # Reads that waited for memory would finish only after most of the herd was disconnected.
+        assert g.metrics()["disconnects_total:unread"] < 75
