@@ -77,9 +77,12 @@ struct status_quorum status_quorum(const struct asked asked[], uint32_t count,
 			r->unheard = unheard_by(&q.view, &a->reply);
 			continue;
 		}
-		if (!r->unreachable)
-			q.hidden |= 1u << i;
-		if (wants_certificate(asked, count, list->status.replicas[i].address))
+		if (r->unreachable)
+			continue;
+		q.hidden |= 1u << i;
+		/* A proxy that closes the connection looks like a port that wants TLS. */
+		if (list->status.certificate_until_unix_s != 0 &&
+		    wants_certificate(asked, count, list->status.replicas[i].address))
 			q.wants_certificate |= 1u << i;
 	}
 	q.verdict = quorum_judge(&q.view, quorum_voters(&q.view), 0);
