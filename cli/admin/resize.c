@@ -304,8 +304,10 @@ static int add_member(struct resize *z, uint32_t position)
 					      .peer_address = self->init_cell.peer_address}};
 
 	if (self->init_cell.misfit.size > 0) {
-		say("%s cannot be replica %u: %.*s", l->name, id.n,
-		    (int)self->init_cell.misfit.size, (const char *)self->init_cell.misfit.data);
+		say("%s cannot be replica %u: %.*s. Issue its certificates with `chubby pki issue "
+		    "replica %u HOST`",
+		    l->name, id.n, (int)self->init_cell.misfit.size,
+		    (const char *)self->init_cell.misfit.data, id.n);
 		return 1;
 	}
 	if (r.change_member.token.size == 0)
@@ -362,7 +364,9 @@ static int await_vote(struct resize *z, struct listed *l)
 	if (step != STEP_NEXT)
 		return step;
 	if (l->self.init_cell.state == WIRE_INIT_BLANK)
-		return waiting(z, "%s to join; it needs the settings join and advertise-peer",
+		return waiting(z,
+			       "%s to join, which takes about 10 seconds; it needs the settings "
+			       "join and advertise-peer",
 			       l->name);
 	if (is_stuck(z, l))
 		return remove_member(z, l->member);

@@ -204,7 +204,7 @@ static void look_at_members(const struct diagnosis *p, struct findings *f)
 			find(f, VERDICT_WRONG, "replicas",
 			     p->there >= majority_of(p)
 				     ? "start it, or see whether it can be reached; if it is gone "
-				       "for ever: chubby member replace"
+				       "for ever, replace it: chubby cell resize"
 				     : "start it, or see whether it can be reached",
 			     "replica %" PRIu32 " at %.*s does not answer", s->id.n,
 			     (int)s->address.size, (const char *)s->address.data);
@@ -680,6 +680,18 @@ static void look_at_resources(const struct diagnosis *p, const struct asked *a, 
 	free(resources);
 }
 
+static void look_at_restore(const struct diagnosis *p, struct findings *f)
+{
+	const int64_t left_ns = p->known->reply.status.restore_wait_ns;
+
+	if (left_ns > 0)
+		find(f, VERDICT_NOTE, "restore",
+		     "wait, so that the holders of the old cell have the time to stop",
+		     "the cell was restored, and grants no locks for another %.0f s",
+		     (double)left_ns / NS_PER_S);
+	end_part(f, "restore", NULL);
+}
+
 /* Without certificates, no ACL can tell clients apart. An open root is a choice, and not a
  * fault. */
 static void look_at_access(const struct diagnosis *p, struct findings *f)
@@ -866,7 +878,8 @@ static void tell_silence(const struct diagnosis *p, struct findings *f)
 			break; /* all would say the same */
 		}
 		find(f, VERDICT_WRONG, "replicas",
-		     strstr(a->error.message, "is blank") != NULL
+		     named ? "check --tls, and renew an expired certificate with `chubby pki renew`"
+		     : strstr(a->error.message, "is blank") != NULL
 			     ? "run `chubby cell init`, with --from-backup to restore a lost cell"
 			     : "is it running, and are --servers, --cell and --tls right?",
 		     "%s%s%s", named ? "" : a->address, named ? "" : ": ", a->error.message);
@@ -950,6 +963,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 		look_at_usage(p, f);
 		look_at_quotas(p, f);
 		look_at_access(p, f);
+		look_at_restore(p, f);
 		look_at_each(p, f);
 		look_at_clients(p, f);
 		look_at_tokens(p, f);

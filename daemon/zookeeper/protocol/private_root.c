@@ -93,7 +93,8 @@ static bool refusal_take(struct zookeeper *z, const struct reply *r)
 		p->stage = ZK_PRIVATE_LAST;
 	else
 		zk_root_stop(z, ZOOKEEPER_REFUSED, r->error,
-			     "%s; the ACL of --root-acl must list this gateway's principal",
+			     "%s; the ACL of --root-acl must list this gateway's principal, and a "
+			     "new root must be in a directory that it may write",
 			     p->cause);
 	return true;
 }

@@ -31,6 +31,7 @@ def explained() -> None:
             c.refuses(BUSY, "was restored", "lock", "--try", path, "--", "true")
             c.refuses(BUSY, "was restored", "claim", "--try", path, "--id", "a", "--for", "1m")
         c.refuses(BUSY, "was restored", "lock", "--try", OLD, NEW, "--", "true")
+        assert "the cell was restored" in c.chubby("doctor", check=False).stdout
         c.refuses(BUSY, "not granted in time", "lock", "--timeout", "2s", OLD, "--", "true")
         c.refuses(BUSY, "was restored", "lock", "--try", "--slots", "2", "/ls/local/pool",
                   "--", "true")
