@@ -87,6 +87,9 @@ const struct asked *status_members(struct asked asked[], uint32_t count)
 	for (uint32_t i = 0; i < count; i++) {
 		struct asked *a = &asked[i];
 
+		a->removed = false;
+		if (known == NULL)
+			continue;
 		a->foreign |= a->answered && is_of_other_cell(a, known);
 		if (a->foreign) {
 			a->answered = false;

@@ -15,6 +15,7 @@
 
 /* ---- the settings --------------------------------------------------------------------------- */
 
+/* NOLINTNEXTLINE(misc-redundant-expression): the point is that the two are equal */
 _Static_assert(CHUBBY_QUEUE_PAUSE_DEFAULT == RETRIES_PAUSE_DEFAULT &&
 		       CHUBBY_QUEUE_MAX_PAUSE_MS == RETRIES_PAUSE_MAX_MS,
 	       "the header and the file have different pauses");
