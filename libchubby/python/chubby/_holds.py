@@ -64,11 +64,12 @@ class Hold:
 
     def claim(self) -> bool:
         """Returns True to the one caller that may give the grant back."""
+        job = current_job()  # Ctrl-C can interrupt any call, so none may follow the pop.
         try:
             self._unclaimed.pop()
         except IndexError:
             return False
-        self._releasing_job = current_job()
+        self._releasing_job = job
         return True
 
     def close(self, leaves_work: bool) -> None:
