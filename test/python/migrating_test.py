@@ -162,7 +162,7 @@ def election() -> None:
 
         first, second = candidate(programs()[0], 1), candidate(quick, 2)
         earlier = token(first)
-        leader, who = [h.run(line) for line in blocks("sh")[1].splitlines()]
+        leader, who = [h.run(line) for line in blocks("sh")[2].splitlines()]
         assert leader.strip() == socket.gethostname(), leader
         assert str(first.pid) in who and str(second.pid) in who, who
         first.send_signal(signal.SIGINT)
@@ -173,7 +173,8 @@ def election() -> None:
         wait_for("a new term", lambda: token(second) > later)
         second.send_signal(signal.SIGINT)
         ended(second, -signal.SIGINT)
-    assert len(blocks("sh")) == 2, "the page has a block of commands that no test runs"
+    # The test `export` runs the second block's command against ZooKeeper.
+    assert len(blocks("sh")) == 3, "the page has a block of commands that no test runs"
 
 
 @case
