@@ -1,6 +1,5 @@
 """The manual's commands for the life of a production cell, as printed and in order, with TLS."""
 import json
-import os
 import re
 from pathlib import Path
 
