@@ -157,8 +157,8 @@ void web_board(struct web *w, struct buffer *text);
 
 #define WEB_ARGUMENT_MAX_BYTES 1100 /* more than any path */
 
-/* What a view asks the replica's loop. Its texts have at most WEB_ARGUMENT_MAX_BYTES, and no zero
- * byte. */
+/* A query from a view to the replica's loop. Its strings have at most WEB_ARGUMENT_MAX_BYTES, and
+ * no zero byte. */
 struct web_question {
 	enum web_question_kind {
 		WEB_HISTORY,

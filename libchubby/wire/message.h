@@ -328,7 +328,7 @@ struct wire_znode_root {
 	bool is_open;
 };
 
-/* Of a replica's connected clients, the one whose certificate expires first. */
+/* Describes the connected client of a replica whose certificate expires first. */
 struct wire_expiring_client {
 	struct bytes principal, host;
 	int64_t until_unix_s; /* 0: there is none, or the replica does not report it */

@@ -31,11 +31,11 @@ struct http_head_scan {
  * grow between calls. A complete head has `scan->size_bytes`. */
 enum http_head_result http_head_scan(struct http_head_scan *scan, struct bytes input);
 
-/* What happens to the connection after the response. */
+/* Tells whether the connection stays open after the response. */
 enum http_persistence {
 	HTTP_CLOSE,
-	HTTP_PERSIST,    /* It stays open, which is the default of HTTP/1.1. */
-	HTTP_KEEP_ALIVE, /* It stays open, and the response must tell the HTTP/1.0 client so. */
+	HTTP_PERSIST,    /* Keep it open, which is the default of HTTP/1.1. */
+	HTTP_KEEP_ALIVE, /* Keep it open, and say so in the response to an HTTP/1.0 client. */
 };
 
 /* The parts of a head that the API uses. The texts point into the parsed text. */

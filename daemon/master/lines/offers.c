@@ -144,7 +144,7 @@ static struct offer *offer_to_share(const struct master *m, const struct line *l
 	return o;
 }
 
-/* Serves the waiter if possible. Returns false if the line has nothing more to do for now. */
+/* Serves the waiter if possible. Returns false if the caller should stop serving the line. */
 static bool serve_first(struct master *m, const struct moment *at, struct line_waiter *w,
 			struct line_search *s)
 {

@@ -121,7 +121,7 @@ static bool read_number(struct bytes text, uint64_t *ret_number)
 	return text.size == 0 || number_scan(text, UINT64_MAX, ret_number) == text.size;
 }
 
-/* It searches only what the page shows, so a search cannot reveal the hidden part of a command. */
+/* Searches only what the page shows, so a search cannot reveal the hidden part of a command. */
 static bool session_matches(const struct listing *l, const struct session *s)
 {
 	char pid[16];
@@ -302,7 +302,7 @@ static bool is_nearly_full(uint64_t used, uint64_t limit)
 	return limit > 0 && used * 100 >= limit * NEARLY_FULL_PERCENT;
 }
 
-/* It may visit every quota, since a cell has at most CELL_QUOTAS_MAX. */
+/* Visits every quota if necessary, which is cheap: a cell has at most CELL_QUOTAS_MAX. */
 static void list_quotas(struct listing *l, struct bytes after, bool nearly_full)
 {
 	const struct space_meta *m = &cell_meta(l->cell)->space;

@@ -47,7 +47,7 @@ struct retries {
 	int64_t pause_ms;   /* or RETRIES_PAUSE_DEFAULT */
 };
 
-/* What the records beside a job say. */
+/* The retry state of a job, as read from the records beside it. */
 struct tries {
 	uint64_t count;   /* the attempts that have begun and were not returned */
 	uint64_t returns; /* how often a worker has returned the job */
