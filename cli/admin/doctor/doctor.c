@@ -203,8 +203,8 @@ static void look_at_members(const struct diagnosis *p, struct findings *f)
 		else if (answer_of(p, s->id) == NULL)
 			find(f, VERDICT_WRONG, "replicas",
 			     p->there >= majority_of(p)
-				     ? "start it, or see whether it can be reached; if it is gone "
-				       "for ever, replace it: chubby cell resize"
+				     ? "start it, or see whether it can be reached; if it is "
+				       "permanently lost, replace it: chubby cell resize"
 				     : "start it, or see whether it can be reached",
 			     "replica %" PRIu32 " at %.*s does not answer", s->id.n,
 			     (int)s->address.size, (const char *)s->address.data);
