@@ -177,8 +177,7 @@ func (h *search) judge(latest map[string]finding, servers int) error {
 		troubles = append(troubles, server+": "+f.err.Error())
 		switch {
 		case errors.Is(f.err, ErrWrongCell):
-			// A stranger in the application's list says nothing about the session's cell.
-			if h.id == 0 || server == h.master || slices.Contains(h.members, server) || h.hasMoved() {
+			if h.id == 0 || h.wasOwn(server, latest) || h.hasMoved() {
 				foreign = f.err
 			}
 		case isAny(f.err, ErrCertificate, ErrConfig):
@@ -200,6 +199,16 @@ func (h *search) judge(latest map[string]finding, servers int) error {
 		return refused // While the lease runs, a renewed certificate can still save the locks.
 	}
 	return nil
+}
+
+// wasOwn reports whether a server that now belongs to another cell once led to the session's cell.
+// A stranger in the application's list never did. If the session used an address that the cell does
+// not advertise, such as a mapped port, the advertised addresses may never have led there either.
+func (h *search) wasOwn(server string, latest map[string]finding) bool {
+	isForeign := func(given string) bool { return errors.Is(latest[given].err, ErrWrongCell) }
+	isMapped := slices.Contains(h.given, h.master) && !slices.Contains(h.members, h.master) &&
+		!slices.ContainsFunc(h.given, isForeign)
+	return server == h.master || slices.Contains(h.members, server) && !isMapped
 }
 
 func (h *search) keepAsking(ctx context.Context, server string, findings chan<- finding) {

@@ -108,6 +108,23 @@ static bool is_taken(const struct session *s, uint32_t server)
 	return false;
 }
 
+/* Whether the application reaches the cell by an address that the cell does not advertise, such as
+ * a mapped port, and none of the application's addresses leads to another cell now. The advertised
+ * addresses may then have belonged to another cell all along, and prove nothing. */
+static bool is_behind_mapping(const struct session *s)
+{
+	bool has_mapping = false;
+
+	for (uint32_t i = 0; i < s->given_count; i++) {
+		const struct server *v = &s->servers[i];
+
+		if (v->own && v->foreign)
+			return false;
+		has_mapping |= v->own && !v->member;
+	}
+	return has_mapping;
+}
+
 /* Whether the session's cell is gone: some of its members now belong to another cell, and all
  * others are silent. Another cell answers at once, while replicas of this one keep the question
  * until they have a master. So every member must have answered, or failed to, in this search. */
@@ -125,7 +142,7 @@ static bool cell_is_gone(const struct session *s)
 		else if (!v->tried || s->trials.of[i].answered)
 			return false;
 	}
-	return taken > 0;
+	return taken > 0 && !is_behind_mapping(s);
 }
 
 bool cell_is_other(struct session *s, struct server *v, const struct reply *r)

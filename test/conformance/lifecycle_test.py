@@ -47,6 +47,28 @@ def dns_records():
 
 
 @case
+def mapped_port(command):
+    """a holder behind a mapped port keeps its lock across a restart, although another cell answers
+    at the address that its own cell advertises"""
+    with Scene(1, False, USUAL_S).playing() as s, cells.Cell(1, tls=False) as other, \
+            Relay(s.cell.base + 1) as mapped:
+        advertised = s.relays[1]
+        d = s.start_driver(command, CHUBBY_SERVERS=f"127.0.0.1:{mapped.port}")
+        d.expect("-", "ready")
+        token = d.lock("a")
+        with s.without_master():
+            s.cell.stop()
+            advertised.to, before = other.base + 1, advertised.accepted
+            cells.wait_for("a question to the other cell", lambda: advertised.accepted > before)
+            retries = mapped.accepted + 2
+            cells.wait_for("two more attempts at the mapped port",
+                           lambda: mapped.accepted >= retries or d.said("a", "lost"))
+            advertised.to = mapped.to  # Cell.start() asks at this address.
+            s.cell.start()
+        assert_keeps(s, d, token)
+
+
+@case
 def changed_address(command):
     """a holder keeps its lock when the master's name moves, whether the old address hangs or not"""
     host, records = "master.chubby.test", dns_records()

@@ -520,9 +520,13 @@ final class Search extends Recoverable {
             // The route may lead to a successor of the cell, such as one restored from a backup.
             boolean hasMoved = session.leaseLeftMs() <= 0
                     && Collections.disjoint(route.servers(), session.reachedBy);
+            // Behind a mapped port, the advertised addresses may always have led to another cell.
+            boolean isMapped = lostAddress != null && route.servers().contains(lostAddress)
+                    && !session.members.contains(lostAddress)
+                    && given.stream().noneMatch(server -> server.refusesWith(Wire.Code.WRONG_CELL));
             boolean isReplaced = servers.values().stream().anyMatch(server ->
                     server.refusesWith(Wire.Code.WRONG_CELL) && (server.address.equals(lostAddress)
-                            || session.members.contains(server.address) || hasMoved));
+                            || session.members.contains(server.address) && !isMapped || hasMoved));
             if (isNobodyLeft && (isReplaced || mostRefuse && session.leaseLeftMs() <= 0)) {
                 throw new ChubbyException(ErrorCode.SESSION_EXPIRED,
                         "the servers do not take this session any more: " + session.troubles);
