@@ -1,8 +1,10 @@
 /*
  * chubbyd: one replica of a Chubby cell, and the commands that make one.
  */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 
 #include "base/check.h"
 #include "base/os/complain.h"
@@ -36,6 +38,9 @@ int main(int argc, char **argv)
 	const char *command = argc > 1 ? argv[1] : "--help";
 	char dev[] = "chubbyd dev";
 
+	/* Otherwise `ps` and `pkill` would see "exe" after a restart through /proc/self/exe, or the
+	 * name of the archive's dynamic loader. */
+	(void)prctl(PR_SET_NAME, program_invocation_short_name);
 	mem_avoid_pauses();
 	fatal_signals_init();
 	fatal_signal_report_no_memory();

@@ -38,7 +38,8 @@
 
 static const char dev_text[] =
 	"usage: chubbyd dev --data DIR [--replicas N] [--port BASE|auto] [--cell NAME]\n"
-	"                   [--tls] [--http[=PORT]] [--zookeeper[=PORT]] [-- OPTIONS]\n"
+	"                   [--tls] [--http[=PORT]] [--zookeeper[=PORT]] [--insecure-publish]\n"
+	"                   [-- OPTIONS]\n"
 	"\n"
 	"Runs a development cell on loopback, in the foreground. To use it from a shell, run `.\n"
 	"DIR/env`. SIGTERM or Ctrl-C stops all replicas. A replica that dies is restarted after\n"
@@ -60,11 +61,32 @@ static const char dev_text[] =
 	"                         --tls also CHUBBY_HTTP_SECRET\n"
 	"  --zookeeper[=PORT]     also run a ZooKeeper gateway (default: 2181, or the next free\n"
 	"                         port with --port auto); DIR/env sets CHUBBY_ZOOKEEPER\n"
+	"  --insecure-publish     for a container: serve clients, the status page, HTTP and\n"
+	"                         ZooKeeper on all IPv4 addresses; without --tls, anyone who can\n"
+	"                         reach these ports has full access\n"
 	"  -- OPTIONS             pass OPTIONS to each `chubbyd run`\n";
 
 /* ---- the processes --------------------------------------------------------------------------- */
 
-#define ARGUMENTS_MAX 64
+#define ARGUMENTS_MAX 72
+
+/* Fills in the options of --insecure-publish, and returns their number. */
+static int publish_arguments(const struct dev *d, const struct child *c, char **ret)
+{
+	const int port = d->base_port + (int)c->id;
+	int n = 0;
+
+	if (!d->tls)
+		ret[n++] = mem_strdup("--insecure-plaintext-beyond-loopback=yes");
+	if (c->id != 0) {
+		ret[n++] = mem_format("--listen=0.0.0.0:%d", port);
+		ret[n++] = mem_format("--listen-web=0.0.0.0:%d", port + WEB_PORT_OFFSET);
+		ret[n++] = mem_strdup("--plaintext-web-beyond-loopback=yes");
+	} else if (!d->tls) {
+		ret[n++] = mem_strdup("--insecure-http-without-secrets=yes");
+	}
+	return n;
+}
 
 /* Fills in the command line of a child, which ends with NULL. The caller frees each word. */
 static void child_arguments(const struct dev *d, const struct child *c, char *ret[ARGUMENTS_MAX])
@@ -77,12 +99,13 @@ static void child_arguments(const struct dev *d, const struct child *c, char *re
 		ret[n++] = mem_strdup("--data");
 		ret[n++] = mem_strdup(c->directory);
 	} else {
+		const char *host = d->publishes ? "0.0.0.0" : "127.0.0.1";
 		char *servers = dev_servers(d);
 
 		if (d->zookeeper.port != 0)
-			ret[n++] = mem_format("--zookeeper=127.0.0.1:%d", d->zookeeper.port);
+			ret[n++] = mem_format("--zookeeper=%s:%d", host, d->zookeeper.port);
 		if (d->http.port != 0)
-			ret[n++] = mem_format("--http=127.0.0.1:%d", d->http.port);
+			ret[n++] = mem_format("--http=%s:%d", host, d->http.port);
 		ret[n++] = mem_format("--servers=%s", servers);
 		ret[n++] = mem_format("--cell=%s", d->cell);
 		free(servers);
@@ -103,6 +126,8 @@ static void child_arguments(const struct dev *d, const struct child *c, char *re
 			ret[n++] = dev_tls_option(d, 0, "http-secrets", "http/secrets");
 		}
 	}
+	if (d->publishes)
+		n += publish_arguments(d, c, ret + n);
 	for (int i = 0; c->id != 0 && i < d->extra_count && n < ARGUMENTS_MAX - 2; i++)
 		ret[n++] = mem_strdup(d->extra[i]);
 	ret[n] = NULL;
@@ -314,6 +339,13 @@ static int supervise(struct dev *d)
 		log_info("a gateway for ZooKeeper's clients on 127.0.0.1:%d", d->zookeeper.port);
 	if (d->http.port != 0)
 		log_info("the HTTP API on 127.0.0.1:%d", d->http.port);
+	if (d->publishes)
+		log_warning(
+			"--insecure-publish: these ports listen on all addresses, and anyone who "
+			"can reach them can %s",
+			d->tls ? "see all locks on the status page"
+			       : "read and change all data and locks; publish them only to "
+				 "127.0.0.1 or a private network");
 	/* The gateway of a cell in plaintext must not take the user's certificate. */
 	unsetenv("CHUBBY_TLS");
 	while (!d->hopeless && !take_signals(d, signals, start_due(d)))
@@ -394,6 +426,7 @@ static int read_options(struct dev *d, int argc, char **argv)
 		{"tls", no_argument, NULL, 't'},
 		{"zookeeper", optional_argument, NULL, 'z'},
 		{"http", optional_argument, NULL, 'w'},
+		{"insecure-publish", no_argument, NULL, 'P'},
 		{"help", no_argument, NULL, 'h'},
 		{NULL, 0, NULL, 0},
 	};
@@ -420,6 +453,9 @@ static int read_options(struct dev *d, int argc, char **argv)
 			break;
 		case 't':
 			d->tls = true;
+			break;
+		case 'P':
+			d->publishes = true;
 			break;
 		case 'z':
 			if (!parse_listener(&d->zookeeper, optarg))

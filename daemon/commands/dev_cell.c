@@ -4,6 +4,7 @@
  * replicas would not find each other.
  */
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,7 @@
 #include "config/config.h"
 #include "commands/dev_internal.h"
 #include "commands/dev_ports.h"
+#include "commands/process.h"
 
 #define COUNT_DEFAULT 5
 #define CELL_DEFAULT "local"
@@ -25,14 +27,10 @@
 
 char *dev_program(void)
 {
-	static char path[4096];
+	static char path[PATH_MAX];
 
-	if (path[0] == '\0') {
-		ssize_t n = readlink("/proc/self/exe", path, sizeof(path) - 1);
-
-		CHECK(n > 0);
-		path[n] = '\0';
-	}
+	if (path[0] == '\0')
+		CHECK(realpath(process_program(), path) != NULL);
 	return path;
 }
 

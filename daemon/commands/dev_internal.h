@@ -41,6 +41,7 @@ struct dev {
 	int base_port;  /* 0: not given */
 	bool any_ports; /* a new cell takes ports that are free */
 	bool tls;       /* given now, or at an earlier start */
+	bool publishes; /* all ports except the peer ports listen on every IPv4 address */
 	uint32_t count; /* 0: not given */
 	struct dev_listener zookeeper, http;
 	struct child children[MEMBERS_MAX + 1];

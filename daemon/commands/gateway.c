@@ -56,6 +56,8 @@ static const char gateway_text[] =
 	"  --quota-errors yes     report a full cell as QuotaExceeded (no)\n"
 	"  --insecure-plaintext-beyond-loopback yes\n"
 	"                         allow non-loopback addresses without TLS (no)\n"
+	"  --insecure-http-without-secrets yes\n"
+	"                         serve the HTTP API on any address without authentication (no)\n"
 	"  --plaintext-web-beyond-loopback yes\n"
 	"                         allow a non-loopback address for the web port only (no)\n";
 

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 
@@ -53,4 +54,10 @@ void process_prepare(bool dies_with_parent, bool hides_memory)
 	raise_priority();
 	if (hides_memory)
 		forbid_core_files();
+}
+
+const char *process_program(void)
+{
+	/* The kernel reports no interpreter if it started the dynamic loader itself. */
+	return getauxval(AT_BASE) == 0 ? program_invocation_name : "/proc/self/exe";
 }

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -213,8 +212,6 @@ int command_run(int argc, char **argv)
 	struct web *web = NULL;
 	int code;
 
-	/* After a restart through /proc/self/exe, `ps` and `pkill` would see the name "exe". */
-	(void)prctl(PR_SET_NAME, program_invocation_short_name);
 	block_sighup();
 	config_init(&config);
 	trouble = run_settings(argc, argv, &config, &flags);
@@ -254,7 +251,7 @@ int command_run(int argc, char **argv)
 			setenv(CONFIG_STAND_BACK_VARIABLE, "1", 1);
 		if (result == REPLICA_STATE_GIVEN_UP)
 			note_state_anew();
-		execv("/proc/self/exe", argv - 1);
+		execv(process_program(), argv - 1);
 		log_error("cannot start again: %s", strerror(errno));
 		return 1;
 	}

@@ -102,6 +102,7 @@ static const struct setting settings[] = {
 	TEXT("listen-web", listen_web, .check = web_trouble),
 	FLAG("insecure-plaintext-beyond-loopback", insecure_plaintext_beyond_loopback),
 	FLAG("plaintext-web-beyond-loopback", plaintext_web_beyond_loopback),
+	FLAG("insecure-http-without-secrets", insecure_http_without_secrets),
 	WORD("log-level", log_level, .live = true, .words = setting_log_levels),
 	WORD("log-format", log_format, .live = true, .words = setting_log_formats),
 	FLAG("core-files", core_files),

@@ -26,6 +26,7 @@ struct gateway_settings {
 	char *words;
 	bool quota_errors, report_standalone;
 	bool insecure_plaintext_beyond_loopback, plaintext_web_beyond_loopback;
+	bool insecure_http_without_secrets;
 	bool core_files, die_with_parent;
 	uint32_t log_level, log_format;
 

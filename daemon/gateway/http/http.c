@@ -208,6 +208,8 @@ static struct http_limits limits_of(const struct gateway_settings *s)
 /* Returns why the API must stay on loopback, or NULL. */
 static const char *exposure_of(const struct gateway_settings *s)
 {
+	if (s->http_secrets == NULL && s->insecure_http_without_secrets)
+		return NULL;
 	if (s->http_secrets == NULL)
 		return "whoever reaches it could claim locks: it requires --http-secrets FILE and "
 		       "--http-tls DIR";
@@ -261,7 +263,11 @@ enum error http_gateway_start(struct http_gateway *h, char **ret_trouble)
 	h->shared.figures = h->figures;
 	h->shared.limits = limits_of(h->settings);
 	h->server = http_server_new(
-		&(struct http_port){&h->listener, h->tls, &h->limits, &h->figures});
+		&(struct http_port){&h->listener, h->tls, &h->limits, &h->figures,
+				    h->settings->insecure_http_without_secrets});
+	if (h->settings->insecure_http_without_secrets && h->settings->http_secrets == NULL)
+		log_warning("anyone who can reach %s can claim and release locks",
+			    h->listener.address);
 	log_info("chubbyd " PROJECT_VERSION " listens at %s for HTTP, and looks for the cell",
 		 h->listener.address);
 	h->has_thread = h->server != NULL && pthread_create(&h->thread, NULL, thread_run, h) == 0;
