@@ -2,6 +2,7 @@ project('chubby', 'c',
   version: '0.5.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0',
+  subproject_dir: 'deploy/subprojects',
   default_options: [
     'c_std=c17', 'warning_level=2', 'buildtype=debugoptimized', 'b_lundef=true', 'b_pie=true',
   ])
@@ -62,6 +63,14 @@ if get_option('b_sanitize') == 'none' and get_option('optimization') not in ['0'
   add_project_arguments(fortified, language: 'c')
 endif
 
+# The machine code is the same either way. test/abi/check needs the types of the C library.
+library_debug_args = []
+if get_option('debug') and not get_option('debug_variables')
+  add_project_arguments('-g1', cc.get_supported_arguments('--param=ggc-min-heapsize=524288',
+    '-ftrack-macro-expansion=0'), language: 'c')
+  library_debug_args = ['-g2', cc.get_supported_arguments('-fno-var-tracking')]
+endif
+
 linking = {}
 if get_option('static')
   assert(parts == 'tool', '-Dstatic=true needs -Dparts=tool')
@@ -70,26 +79,22 @@ if get_option('static')
 endif
 
 threads_dep = dependency('threads')
+# Before glibc 2.34, these functions are in libraries of their own.
+if not cc.has_function('dn_expand')
+  add_project_dependencies(threads_dep, cc.find_library('dl'), cc.find_library('resolv'),
+    language: 'c')
+endif
 xxhash_dep = dependency('libxxhash')
 sodium_dep = dependency('libsodium', kwargs: linking)
 nghttp2_dep = dependency('libnghttp2', version: '>=1.40', kwargs: linking)
 openssl_dep = dependency('openssl', version: '>=3.0', kwargs: linking)
 # The client library loads it when it is first needed (libchubby/transport/openssl.h).
 openssl_headers_dep = openssl_dep.partial_dependency(compile_args: true, includes: true)
-# Generated files include <pb.h>, which newer packages of nanopb keep in a directory of its own.
-nanopb_headers = []
-if not cc.has_header('pb_encode.h')
-  foreach directory : ['/usr/include/nanopb', '/usr/local/include/nanopb']
-    if import('fs').is_dir(directory)
-      nanopb_headers += include_directories(directory, is_system: true)
-    endif
-  endforeach
+if get_option('linked_openssl')
+  assert(parts == 'library', '-Dlinked_openssl=true needs -Dparts=library')
+  add_project_arguments('-DCHUBBY_LINKED_OPENSSL', language: 'c')
 endif
-# Debian builds libprotobuf-nanopb with PB_ENABLE_MALLOC: its users must define the same.
-nanopb_dep = declare_dependency(
-  dependencies: cc.find_library('protobuf-nanopb', has_headers: 'pb_encode.h',
-    header_include_directories: nanopb_headers),
-  include_directories: nanopb_headers, compile_args: ['-DPB_ENABLE_MALLOC=1'])
+python = find_program('python3')
 
 # "base/ids.h", "wire/message.h" resolve here; a layer of the daemon includes "paxos/paxos.h".
 lib_inc = include_directories('libchubby')
@@ -125,6 +130,20 @@ if with_daemon
   if grpc_is_old
     add_project_arguments('-DGRPC_IS_OLD', language: 'c')
   endif
+endif
+
+# Internal headers include the headers of these libraries, which may be outside /usr.
+foreach dep : [xxhash_dep, sodium_dep, openssl_dep] + (with_daemon ? [sqlite_dep] : [])
+  add_project_dependencies(dep.partial_dependency(compile_args: true), language: 'c')
+endforeach
+# These two libraries consist of macros. Meson downloads them only if the system lacks them.
+if not cc.has_header('uthash.h')
+  add_project_dependencies(declare_dependency(
+    include_directories: subproject('uthash').get_variable('headers')), language: 'c')
+endif
+if with_daemon and not cc.has_header('bsd/sys/tree.h')
+  add_project_dependencies(declare_dependency(
+    include_directories: subproject('libbsd').get_variable('headers')), language: 'c')
 endif
 
 subdir('proto')

@@ -13,7 +13,7 @@ cli_parse_dep = declare_dependency(link_with: [cli_parse, chubby_support],
 fence_scripts = custom_target('fence_scripts', output: 'fence_scripts.c',
   input: files('../deploy/fencing/mariadb.sql', '../deploy/fencing/postgresql.sql',
     '../deploy/fencing/redis.lua', '../deploy/fencing/sqlite.sql'),
-  command: [find_program('/usr/bin/python3'), files('fence/fence_scripts.py'), '@OUTPUT@',
+  command: [python, files('fence/fence_scripts.py'), '@OUTPUT@',
     '@INPUT@'])
 
 static_dep = []

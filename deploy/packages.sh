@@ -1,4 +1,4 @@
-# Debian packages, and how to get them; for test/run and deploy/quickstart, which source it.
+# The packages of Debian and conda-forge, and how to install them. Other scripts source this file.
 # shellcheck shell=bash
 
 # shellcheck disable=SC2034 # the lists are for those who source this
@@ -9,8 +9,10 @@ PACKAGES_TOOL=(
 )
 # shellcheck disable=SC2034
 PACKAGES_BUILD=("${PACKAGES_TOOL[@]}" libgrpc-dev libsqlite3-dev libbsd-dev libmicrohttpd-dev)
+# What deploy/archive needs besides.
+PACKAGES_BUNDLE=(patchelf ca-certificates)
 # What deploy/image needs besides. The package busybox would replace busybox-static.
-PACKAGES_IMAGE=()
+PACKAGES_IMAGE=("${PACKAGES_BUNDLE[@]}")
 command -v busybox >/dev/null || PACKAGES_IMAGE+=(busybox)
 # What `test/run --quick` needs besides.
 # shellcheck disable=SC2034
@@ -77,6 +79,14 @@ PACKAGES_PACKAGE=(debhelper dh-python fakeroot lintian "${PACKAGES_SITE[@]}")
 # shellcheck disable=SC2034
 PACKAGES_FUZZ=(clang libclang-rt-dev)
 
+# The gRPC of the private environment, the archive and the container image.
+# shellcheck disable=SC2034
+CONDA_GRPC=libgrpc=1.83
+
+# Callers may redirect their streams later, so this is decided now.
+has_terminal=''
+[ ! -t 0 ] && [ ! -t 1 ] && [ ! -t 2 ] || has_terminal=yes
+
 packages_is_debian()
 {
 	command -v dpkg-query >/dev/null && command -v apt-get >/dev/null
@@ -94,11 +104,26 @@ packages_missing()
 	done
 }
 
-# Installs what is missing of the named packages. Asks nothing; without the right to install, says
-# what an administrator should run, and fails.
+# Sets the array as_root to the words that run a command as root. On a terminal, sudo may ask for a
+# password.
+packages_find_root()
+{
+	as_root=()
+	[ "$(id -u)" -ne 0 ] || return 0
+	as_root=(sudo -n)
+	! sudo -n true 2>/dev/null || return 0
+	[ -n "$has_terminal" ] && command -v sudo >/dev/null || return 1
+	printf 'Packages are missing. To install them with sudo, enter your password.\n' >&2
+	printf 'To continue without root, press Ctrl-D.\n' >&2
+	as_root=(sudo)
+	sudo -v
+}
+
+# Installs the named packages that are missing. Without root, it prints the commands for an
+# administrator, and fails.
 packages_ensure()
 {
-	local missing as_root=()
+	local missing as_root
 
 	if ! packages_is_debian; then
 		printf 'This is not Debian: nothing is installed. Needed, by Debian names:\n' >&2
@@ -109,14 +134,10 @@ packages_ensure()
 	if [ ${#missing[@]} -eq 0 ]; then
 		return 0
 	fi
-	if [ "$(id -u)" -ne 0 ]; then
-		if ! sudo -n true 2>/dev/null; then
-			printf 'Packages are missing, and only root may install them.\n' >&2
-			printf 'As root:\n  apt-get update\n  apt-get install -y %s\n' \
-				"${missing[*]}" >&2
-			return 1
-		fi
-		as_root=(sudo -n)
+	if ! packages_find_root; then
+		printf 'Only root can install the missing Debian packages:\n' >&2
+		printf '  apt-get update\n  apt-get install -y %s\n' "${missing[*]}" >&2
+		return 1
 	fi
 	printf 'Installing: %s\n' "${missing[*]}"
 	local apt=("${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq
@@ -139,10 +160,33 @@ packages_ensure_unstarted()
 	if [ ${#missing[@]} -eq 0 ]; then
 		return 0
 	fi
-	[ "$(id -u)" -eq 0 ] || as_root=(sudo -n)
+	packages_find_root || { has_terminal='' packages_ensure "$@"; return; }
 	(
 		trap '"${as_root[@]}" rm -f "$policy"' EXIT
 		printf '#!/bin/sh\nexit 101\n' | "${as_root[@]}" tee "$policy" >/dev/null &&
 			"${as_root[@]}" chmod 755 "$policy" && packages_ensure "$@"
 	)
+}
+
+# Prints the path of micromamba, mamba or conda. Their shell integration defines only a function,
+# and exports the program's path.
+conda_program()
+{
+	local program
+
+	for program in micromamba "${MAMBA_EXE-}" mamba conda "${CONDA_EXE-}"; do
+		[ -z "$program" ] || ! command -v "$program" || return 0
+	done
+	return 1
+}
+
+conda_create() # PROGRAM DIRECTORY PACKAGE_OR_OPTION...
+{
+	local said
+
+	said=$("$1" create -y -p "$2" --override-channels -c conda-forge "${@:3}" \
+		</dev/null 2>&1) && return
+	tail -n 20 <<<"$said" >&2
+	printf '%s could not install the packages from conda-forge.\n' "$1" >&2
+	return 1
 }

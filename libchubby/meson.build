@@ -6,7 +6,8 @@ if with_tool
 endif
 
 part_options = {'include_directories': lib_inc, 'implicit_include_directories': false,
-  'dependencies': [wire_dep, nghttp2_dep, openssl_headers_dep, threads_dep], 'pic': true}
+  'dependencies': [wire_dep, nghttp2_dep, openssl_headers_dep, threads_dep], 'pic': true,
+  'c_args': library_debug_args}
 chubby_transport = static_library('chubby_transport',
   files('transport/caller.c', 'transport/certificate_error.c', 'transport/connection.c',
     'transport/credentials.c', 'transport/descriptors.c', 'transport/dial.c', 'transport/http2.c',
@@ -56,7 +57,9 @@ libchubby = shared_library('chubby', soversion: '0', version: meson.project_vers
   link_whole: [chubby_client, chubby_support, chubby_transport],
   link_args: ['-Wl,--version-script=' + libchubby_map, '-Wl,-z,nodelete'],
   link_depends: 'libchubby.map',
-  dependencies: [session_dep, nghttp2_dep, threads_dep], install: true)
+  dependencies: [session_dep, nghttp2_dep, threads_dep,
+    get_option('linked_openssl') ? openssl_dep : []],
+  install: true)
 # A name without the version, for deploy/quickstart.
 alias_target('shared-library', libchubby)
 chubby_dep = declare_dependency(link_with: libchubby, include_directories: lib_inc)

@@ -1,9 +1,17 @@
+# The tests' Python needs grpcio, in a version that matches protoc and its plugin.
+grpc_plugin = find_program('grpc_python_plugin', required: false)
+if grpc_plugin.found()
+  python = find_program(fs.parent(grpc_plugin.full_path()) / 'python3', 'python3')
+endif
+
 # What all unit tests in C have. The compiler cannot know that a cmocka assertion that fails does not
 # return. `NAME_test CASE...` runs single cases: see unit/cases.c.
 unit_args = '-Wno-null-dereference'
 unit_dep = declare_dependency(
   link_with: static_library('cases', 'unit/cases.c', dependencies: cmocka_dep, build_by_default: false),
   include_directories: include_directories('unit'),
+  # cmocka 2 deprecates assertions whose replacements Debian's version lacks.
+  compile_args: '-Wno-deprecated-declarations',
   link_args: '-Wl,--wrap=_cmocka_run_group_tests', dependencies: cmocka_dep)
 
 # Programs with sanitizers are several times as slow, so their tests take fewer seeds.
@@ -80,14 +88,13 @@ endif
 test('kubernetes', find_program(meson.current_source_dir() / 'kubernetes/check'),
   suite: ['unit', 'nightly'], timeout: 300)
 
-# By its full path: a program called tidy may stand on PATH.
-test('tidy', find_program(meson.current_source_dir() / 'tidy'),
-  args: meson.project_build_root(), depends: [paxos_lib, cell_lib, master_lib, session_lib],
+test('tidy', python, args: [files('tidy'), meson.project_build_root()],
+  depends: [paxos_lib, cell_lib, master_lib, session_lib],
   suite: 'tidy', timeout: 120)
 # Sanitizers bring checks of their own, and change these.
 if get_option('b_sanitize') == 'none' and get_option('optimization') not in ['0', 'plain']
-  test('hardened', find_program(meson.current_source_dir() / 'hardened'),
-    args: [chubbyd_exe, chubby_exe, libchubby], suite: 'unit',
+  test('hardened', python,
+    args: [files('hardened'), chubbyd_exe, chubby_exe, libchubby], suite: 'unit',
     env: {'GRPC_LIBRARY_DIRECTORY': ':'.join(grpc_dirs)})
 endif
 # Takes some minutes on all processors, so only `test/run --all` runs it.

@@ -2,6 +2,7 @@
 import json
 import os
 import subprocess
+import sys
 import tempfile
 
 from lib.cases import case
@@ -17,8 +18,8 @@ def outcome(source, ci=""):
     with tempfile.TemporaryDirectory() as room:
         with open(f"{room}/some_test.py", "w", encoding="utf-8") as f:
             f.write(HEAD + source)
-        r = subprocess.run([f"{TOP}/test/cell/run", f.name], capture_output=True, text=True,
-                           env=env, check=False)
+        r = subprocess.run([sys.executable, f"{TOP}/test/cell/run", f.name], capture_output=True,
+                           text=True, env=env, check=False)
         run = "1-ci" if ci else "1"
         os.makedirs(f"{room}/build/meson-logs")
         with open(f"{room}/build/meson-logs/run.abc.default.{run}.cells-timed.json", "w",

@@ -1,5 +1,3 @@
-# The ordered trees are libbsd's <bsd/sys/tree.h>: macros alone, nothing to link.
-cc.has_header('bsd/sys/tree.h', required: true)
 cell_lib = static_library('cell',
   files('acl.c', 'apply.c', 'cell.c', 'changed_paths.c', 'circles.c', 'compact_locks.c',
         'delay_marks.c', 'digest.c', 'dirty.c', 'entry_steps.c', 'history.c', 'history_crowds.c',

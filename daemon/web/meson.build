@@ -2,7 +2,7 @@ microhttpd_dep = dependency('libmicrohttpd')
 web_files = custom_target('web_files', output: 'page_files.c',
   input: ['page/index.html', 'page/page.css', 'page/page.js', 'page/lists.js', 'page/locks.js',
     'page/sessions.js', 'page/space.js', 'page/waits.js'],
-  command: [find_program('/usr/bin/python3'), files('embed.py'), '@OUTPUT@', '@INPUT@'])
+  command: [python, files('embed.py'), '@OUTPUT@', '@INPUT@'])
 web_lib = static_library('web', files('lookups.c', 'metrics.c', 'status.c', 'trends.c', 'web.c'),
   files('local_host.c', 'metric_list.c'), web_files,
   include_directories: [lib_inc, daemon_inc], dependencies: [microhttpd_dep, threads_dep])

@@ -12,7 +12,7 @@ from urllib.parse import quote, unquote
 
 PICTURES = (".svg", ".png", ".jpg", ".gif")
 MAN_PAGES = (".1", ".3", ".5", ".7", ".8")
-BUILD_PRODUCTS = ("__pycache__", "target", "node_modules")
+BUILD_PRODUCTS = ("__pycache__", "target", "node_modules", "subprojects")
 LANGUAGES = {".c": "c", ".h": "c", ".py": "python", ".go": "go", ".java": "java", ".sh": "sh",
              ".mjs": "js", ".sql": "sql", ".proto": "proto", ".yaml": "yaml", ".yml": "yaml"}
 # Code is matched first, so that text in it is never taken for a link.

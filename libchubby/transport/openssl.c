@@ -57,15 +57,21 @@ static void openssl_ends(void)
 		pthread_rwlock_unlock(&inside);
 }
 
+#if defined(CHUBBY_STATIC) || defined(CHUBBY_LINKED_OPENSSL)
+/* The host's openssl.cnf is for another OpenSSL, and may name modules to load. The static tool also
+ * uses OpenSSL without this file's functions, so it calls this at its start. */
 #ifdef CHUBBY_STATIC
-/* The host's openssl.cnf is for another OpenSSL, and may name modules to load. */
-__attribute__((constructor)) static void configuration_ignore(void)
+__attribute__((constructor))
+#endif
+static void
+configuration_ignore(void)
 {
 	(void)OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, NULL);
 }
 
 static bool functions_find(void)
 {
+	configuration_ignore();
 #define TAKE(name) .name = name,
 	openssl = (struct openssl){OPENSSL_FUNCTIONS(TAKE)};
 #undef TAKE

@@ -1,10 +1,10 @@
 # What every gRPC server has, so that common tools work with this one.
 health_pb = custom_target('health_pb', input: 'health/v1/health.proto',
-  output: ['@BASENAME@.pb.h', '@BASENAME@.pb.c'],
-  command: [protoc, '-I@CURRENT_SOURCE_DIR@/health/v1', '--nanopb_out=@OUTDIR@', '@INPUT@'])
+  kwargs: pb_target,
+  command: protoc_nanopb + ['-I@CURRENT_SOURCE_DIR@/health/v1', '--nanopb_out=@OUTDIR@', '@INPUT@'])
 reflection_pb = custom_target('reflection_pb', input: 'reflection/v1/reflection.proto',
-  output: ['@BASENAME@.pb.h', '@BASENAME@.pb.c'],
-  command: [protoc, '-I@CURRENT_SOURCE_DIR@/reflection/v1', '--nanopb_out=@OUTDIR@', '@INPUT@'])
+  kwargs: pb_target,
+  command: protoc_nanopb + ['-I@CURRENT_SOURCE_DIR@/reflection/v1', '--nanopb_out=@OUTDIR@', '@INPUT@'])
 standard_pb = [health_pb[0], reflection_pb[0]]
 
 # All that clients can call, described for those who have no .proto files.
@@ -16,5 +16,4 @@ descriptor_set = custom_target('descriptor_set', output: 'served.pb',
   command: [protoc, '-I' + meson.current_source_dir() / '..', '--include_imports',
     '--descriptor_set_out=@OUTPUT@'] + served)
 descriptors_c = custom_target('descriptors', input: descriptor_set, output: 'descriptors.c',
-  depend_files: files('../embed'),
-  command: [find_program('../embed'), '@INPUT@', '@OUTPUT@'])
+  command: [python, files('../embed'), '@INPUT@', '@OUTPUT@'])

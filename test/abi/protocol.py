@@ -9,6 +9,7 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
 
 from google.protobuf import descriptor_pb2 as pb
@@ -29,7 +30,7 @@ _TYPES = {number: name[len("TYPE_"):].lower()
 
 def descriptors(top, files):
     """The descriptors of files below `top`, with what they import."""
-    protoc = shutil.which("protoc", path="/usr/bin:" + os.environ.get("PATH", ""))
+    protoc = shutil.which("protoc", path=f"{os.path.dirname(sys.executable)}:{os.environ['PATH']}")
     if protoc is None:
         raise RuntimeError("protoc is not installed; packages: deploy/packages.sh")
     with tempfile.TemporaryDirectory() as scratch:

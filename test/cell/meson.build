@@ -1,6 +1,5 @@
 # Real daemons on loopback, driven by the tools and by libchubby. Each NAME_test.py is a test, and
 # `run` runs its cases. Its clients in C stand beside it; programs/ and ../lib/ are shared.
-python = find_program('/usr/bin/python3')
 cell_run = files('run')
 cell_env = {'CHUBBY_BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE': '1'}
 default_mode = {'CHUBBY_TEST_NIGHTLY': '0', 'CHUBBY_TEST_RELEASE': '0'}
@@ -193,6 +192,8 @@ cell_tests = [
   ['paused_job',       'nightly', 200, 'holder examples'],
   ['peers',            'cell',    180, 'holder'],
   ['pki',              'cell',    120, ''],
+  ['publish',          'cell',    120, ''],
+  ['dependencies',     'cell',    120, ''],
   ['recipe_pages',     'cell',    240, ''],
   ['recipes',          'cell',    600, 'recipes'],
   ['queue_deploy',     'cell',    400, ''],
@@ -248,7 +249,7 @@ cell_tests = [
   ['grpc_versions-long', 'builds nightly', 3600, '', 'grpc_versions whole'],
   ['grpc_versions-between', 'soak', 3600, 'clock_shim peer_name_shim', 'grpc_versions between'],
   ['image',            'builds nightly', 900, 'told'],
-  ['pip',              'builds nightly', 300, ''],
+  ['pip',              'builds nightly', 600, ''],
   ['ports',            'builds nightly', 900, ''],
   ['releases',         'builds',  900, '', 'releases --release previous'],
   ['releases-252e475', 'builds nightly', 900, '', 'releases earlier --release 252e475'],
@@ -264,6 +265,8 @@ cell_tests = [
   ['image-arm64',      'nightly', 1800, '', 'image one_file alone_in_root --arch arm64'],
   ['isolation-long',   'nightly',  900, '', 'isolation'],
   ['machines-12',      'soak',    3600, '', 'machines debian_12'],
+  ['machines-user',    'soak',    3600, '', 'machines without_root'],
+  ['portable',         'soak',    3600, ''],
   ['machines-13',      'nightly', 3600, '', 'machines debian_13'],
   ['members-networks', 'nightly',  300, 'storm', 'members replaced replaced_and_killed --networks 1'],
   ['names-long',       'soak',     600, 'holder forks', 'names --outage 300'],

@@ -130,9 +130,10 @@ foreach without : ['ordered=0', 'adopts=0', 'all=0', 'member=0', 'again=0', 'nam
 endforeach
 
 # The models of the cache and of membership; cache.md and membership.md have their rules. They are
-# the only C++ of the project. GCC cannot see that their bounds keep each index within its array.
-add_languages('cpp', native: false)
-foreach name : ['cache', 'membership']
+# the only C++ of the project, and are optional except in strict builds such as CI's.
+# GCC cannot see that their bounds keep each index within its array.
+has_cpp = add_languages('cpp', native: false, required: get_option('werror'))
+foreach name : has_cpp ? ['cache', 'membership'] : []
   model = executable(name, name + '.cpp',
     cpp_args: meson.get_compiler('cpp').get_supported_arguments('-Wno-stringop-overflow'),
     override_options: ['cpp_std=c++17'])

@@ -41,7 +41,7 @@ PARTS = {
     "clients-long": Part(25, "long/python-* long/go-* long/java-*"),
     "conformance": Part(14, "long/conformance-*"),
     "packages": Part(7, "long/packages long/container long/kubernetes"),
-    "debian-12": Part(15, "long/machines-12"),
+    "debian-12": Part(25, "long/machines-12 long/machines-user long/portable"),
     "debian-13": Part(15, "long/machines-13"),
     "kubernetes-operations": Part(20, "long/kubernetes-operations-*"),
     "kubernetes": Part(6, "long/kubernetes-*"),

@@ -9,4 +9,4 @@ gateway_sources += files('calls.c', 'connections.c', 'http.c', 'parents.c', 'res
   'secrets_file.c', 'server.c')
 gateway_sources += custom_target('openapi', output: 'openapi.c',
   input: '../../../proto/chubby/v1/openapi.json',
-  command: [find_program('/usr/bin/python3'), files('embed.py'), '@OUTPUT@', '@INPUT@'])
+  command: [python, files('embed.py'), '@OUTPUT@', '@INPUT@'])

@@ -74,7 +74,7 @@ static void make_ordinary(pthread_attr_t *a)
 }
 
 /* Creates a thread in which all signals are blocked; on the program's processors if `unbinds`. */
-#ifdef __GLIBC__
+#if defined(__GLIBC__) && __GLIBC_MINOR__ >= 32
 static int create(pthread_attr_t *a, bool unbinds, struct beginning *b, pthread_t *ret_thread)
 {
 	cpu_set_t own;
@@ -90,7 +90,8 @@ static int create(pthread_attr_t *a, bool unbinds, struct beginning *b, pthread_
 /* That of glibc. The 128 KiB of musl may be too few for OpenSSL, or for a callback. */
 #define STACK_BYTES ((size_t)8 << 20)
 
-/* musl has attributes for neither, so the new thread inherits both from the calling one. */
+/* musl and older versions of glibc lack these attributes, so the new thread inherits its signal
+ * mask and its processors from the calling thread. */
 static int create(pthread_attr_t *a, bool unbinds, struct beginning *b, pthread_t *ret_thread)
 {
 	cpu_set_t own;

@@ -3,8 +3,10 @@
 
 The machines are Debian's minimal systems, made by debootstrap.
 """
+import contextlib
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -34,6 +36,12 @@ git clone --quiet --no-local . /home/anna/chubby
 chown -R anna: /home/anna/chubby
 su - anna -c 'cd chubby && test/run'
 """
+WITH_COMPILER = """
+apt-get -qq update
+apt-get -qq install -y --no-install-recommends gcc libc6-dev ca-certificates
+useradd --create-home anna
+chown -R anna: .
+"""
 
 
 def run(*words):
@@ -42,7 +50,8 @@ def run(*words):
     return r.stdout
 
 
-def first_commands(release, version):
+@contextlib.contextmanager
+def machine(release):
     cases.needs_root("make roots")
     cases.needs("debootstrap")
     root = tempfile.mkdtemp(prefix=f"chubby-{release}-")
@@ -53,6 +62,13 @@ def first_commands(release, version):
         with open(f"{root}/etc/hosts", "w", encoding="utf-8") as f:
             f.write("127.0.0.1 localhost\n")  # as every installer leaves it
         run("git", "clone", "--quiet", "--no-local", TOP, f"{root}/chubby")
+        yield root
+    finally:
+        shutil.rmtree(root)
+
+
+def first_commands(release, version):
+    with machine(release) as root:
         said = run(*INSIDE, root, QUICKSTART)
         assert f'alone on "{version}"' in said, said
         for script in "test/run", AS_USER:
@@ -63,8 +79,6 @@ def first_commands(release, version):
             assert re.search(r"\n[1-9]\d* passed, 0 failed, \d+ skipped\n$", said), said[-3000:]
         # The other user's run builds everything, and installs nothing.
         cases.within(600, took_s, "test/run in a fresh clone")
-    finally:
-        shutil.rmtree(root)
 
 
 @case
@@ -77,3 +91,16 @@ def debian_12():
 def debian_13():
     """on a bare Debian 13"""
     first_commands("trixie", "13")
+
+
+@case
+def without_root():
+    """for a user who has only a C compiler and micromamba"""
+    cases.needs("micromamba")
+    with machine("bookworm") as root:
+        run(*INSIDE, root, WITH_COMPILER)
+        shutil.copy(shutil.which("micromamba"), f"{root}/usr/local/bin")
+        shutil.copy("/etc/ssl/certs/ca-certificates.crt", f"{root}/etc/ssl/certs")
+        said = run(*INSIDE, root, f"su anna -c {shlex.quote(QUICKSTART + 'test/run')}")
+        assert 'alone on "12"' in said, said[-3000:]
+        assert re.search(r"\n[1-9]\d* passed, 0 failed, \d+ skipped\n$", said), said[-3000:]

@@ -1,0 +1,71 @@
+"""Which source of dependencies deploy/dependencies.sh chooses.
+
+Stand-ins record what would be installed. machines_test.py installs for real.
+"""
+import os
+import pathlib
+import pty
+import subprocess
+import tempfile
+
+from lib import cases
+from lib.cases import case
+from lib.cell import TOP
+
+NOT_ROOT = {"id": "echo 1000", "dpkg-query": "exit 1", "apt-get": "exit 1"}
+SUDO = '[ "$1" != -n ] || exit 1; echo "sudo $*" >>"$HOME/calls"'
+CONDA = 'echo "conda $*" >>"$HOME/calls"; mkdir -p "$4/bin"'
+NO_GRPC = 'case "$*" in *grpc*) exit 1 ;; esac; exec /usr/bin/pkg-config "$@"'
+
+
+def choose(stand_ins, terminal=False, install="yes", runs=1):
+    """Returns the first directory in PATH, what was installed, and the messages."""
+    cases.needs("/usr/bin/meson", "/usr/bin/pkg-config")
+    with tempfile.TemporaryDirectory() as home:
+        os.mkdir(f"{home}/bin")
+        for name, script in {**NOT_ROOT, "sudo": SUDO, "micromamba": CONDA, **stand_ins}.items():
+            pathlib.Path(home, "bin", name).write_text(f"#!/bin/sh\n{script}\n")
+            os.chmod(f"{home}/bin/{name}", 0o755)
+        calls = pathlib.Path(home, "calls")
+        calls.touch()
+        keyboard, screen = pty.openpty()
+        for _ in range(runs):
+            r = subprocess.run(
+                ["bash", "-c", f'. "$0"; dependencies_ensure build build "{install}" >&2; '
+                 'dependencies_advise server; echo "${PATH%%:*}"', f"{TOP}/deploy/dependencies.sh"],
+                stdin=screen if terminal else subprocess.DEVNULL, capture_output=True, text=True,
+                env={"HOME": home, "PATH": f"{home}/bin:/usr/bin:/bin"}, cwd=home, check=True)
+        os.close(keyboard)
+        os.close(screen)
+        return r.stdout.strip().replace(home, "~"), calls.read_text(), r.stderr
+
+
+@case
+def own_tools():
+    """tools that dpkg does not know are used, and sudo does not ask for a password"""
+    assert choose({"meson": "echo 1.5.0"}, terminal=True)[:2] == ("~/bin", "")
+
+
+@case
+def sudo_prompts():
+    """on a terminal, sudo may ask for a password, and Debian's packages are installed"""
+    first, calls, _ = choose({}, terminal=True)
+    assert first == "/usr/sbin" and "sudo -v" in calls and "libgrpc-dev" in calls, (first, calls)
+
+
+@case
+def private_environment():
+    """without root, a private environment is created once, also if sudo rejects the password"""
+    for terminal, sudo in (False, SUDO), (True, "exit 1"):
+        first, calls, _ = choose({"pkg-config": NO_GRPC, "sudo": sudo}, terminal, runs=2)
+        assert first == "~/.local/share/chubby/environment/bin", first
+        assert calls.count("conda create") == 1 and "sudo" not in calls, calls
+
+
+@case
+def names_what_is_missing():
+    """if nothing may or can be installed, the message names exactly the missing dependency"""
+    for install, conda in ("", CONDA), ("yes", "exit 1"):
+        _, calls, said = choose({"pkg-config": NO_GRPC, "micromamba": conda}, install=install)
+        assert calls == "", calls
+        assert "missing:\n  gRPC 1.51 or later (Debian package: libgrpc-dev)\nInstall" in said, said
