@@ -5,10 +5,9 @@ test/python/native_test.py compares every line with the recorded ABI of the libr
 from __future__ import annotations
 
 import ctypes as c
-import os
 from typing import Any
 
-SONAME = "libchubby.so.0"
+from ._library import open_library
 
 # Every name in capitals with a number is that of chubby.h, without CHUBBY_.
 READ, WRITE, CREATE, EXCLUSIVE, DIRECTORY, EPHEMERAL = 1, 2, 8, 16, 32, 64
@@ -226,15 +225,11 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
 
 
 def _load() -> c.CDLL:
-    name = os.environ.get("CHUBBY_LIBRARY") or SONAME
+    library = open_library()
     try:
-        library = c.CDLL(name)
         for short_name, (result, *parameters) in FUNCTIONS.items():
             function = getattr(library, "chubby_" + short_name)
             function.restype, function.argtypes = result, parameters
-    except OSError as error:
-        raise ImportError(f"chubby needs its C library ({error}). Install the package libchubby0, "
-                          "or set CHUBBY_LIBRARY to the path of libchubby.so.") from None
     except AttributeError as error:
         raise ImportError(f"The C library of chubby is older than this package ({error}). "
                           "Upgrade the package libchubby0.") from None

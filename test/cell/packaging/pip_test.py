@@ -5,6 +5,7 @@ pip gets no index, no cache and no settings of this machine, so it can download 
 repository is made here from the working tree, so changes are tested before they are committed.
 """
 import contextlib
+import ctypes.util
 import os
 import re
 import shutil
@@ -38,13 +39,14 @@ def virtual_environment():
         yield
 
 
-def run(*words, status=0, cell=None):
+def run(*words, status=0, cell=None, **variables):
     env = {name: value for name, value in (cell.env if cell else os.environ).items()
            if not name.startswith(("PIP_", "GIT_", "PYTHON"))}
     env.update(PIP_CONFIG_FILE=os.devnull, PIP_NO_INDEX="1", PIP_NO_CACHE_DIR="1",
                PIP_DISABLE_PIP_VERSION_CHECK="1", GIT_CONFIG_GLOBAL=os.devnull,
                CHUBBY_LIBRARY=os.path.abspath(f"{cells.BUILD}/libchubby/libchubby.so.0"))
-    r = subprocess.run(words, env=env, cwd=ROOM, capture_output=True, text=True, timeout=120,
+    env.update(variables)
+    r = subprocess.run(words, env=env, cwd=ROOM, capture_output=True, text=True, timeout=240,
                        check=False)
     assert r.returncode == status, f"status {r.returncode} of {words}\n{r.stdout}{r.stderr}"
     return r.stdout if status == 0 else r.stderr
@@ -53,9 +55,10 @@ def run(*words, status=0, cell=None):
 def checkout(name):
     """Copies the part of the repository that the package is built from."""
     top = ROOM / name
-    shutil.copytree(TOP / "libchubby/python", top / "libchubby/python",
-                    copy_function=shutil.copyfile)
-    for file in "meson.build", "LICENSE":
+    for folder in "libchubby", "proto", "deploy":
+        shutil.copytree(TOP / folder, top / folder, copy_function=shutil.copyfile,
+                        ignore=shutil.ignore_patterns("java", "go"))
+    for file in "meson.build", "meson_options.txt", "LICENSE":
         shutil.copy(TOP / file, top)
     return top
 
@@ -66,12 +69,13 @@ def build(package, out):
     return [Path(line) for line in said.splitlines()]
 
 
-def install_and_lock(*what):
+def install_and_lock(*what, **variables):
     """Returns the directory from which the package was imported. Removes the package again."""
     pip, python = ROOM / "venv/bin/pip", ROOM / "venv/bin/python"
-    run(pip, "install", *what)
+    run(pip, "install", *what, **variables)
     with cells.Cell(replicas=1) as c:
-        file, version, has_token = run(python, "-c", PROGRAM, cell=c).splitlines()
+        file, version, has_token = run(python, "-c", PROGRAM, cell=c,
+                                       **variables).splitlines()
     assert (version, has_token) == (VERSION, "True"), (version, has_token)
     assert Path(file).with_name("py.typed").exists()
     run(pip, "uninstall", "-y", "chubby-lock")
@@ -97,6 +101,33 @@ def from_sdist():
     _, sdist = build(top / "libchubby/python", "sdist")
     shutil.rmtree(top)
     assert ROOM / "venv" in install_and_lock(sdist).parents
+
+
+def needs_no_system_library():
+    if ctypes.util.find_library("chubby"):
+        raise cases.Skipped("libchubby is installed on this machine")
+
+
+@case
+def compiles_library():
+    """without a C library on the machine, pip compiles it from the sdist"""
+    needs_no_system_library()
+    _, sdist = build(TOP / "libchubby/python", "compiled")
+    install_and_lock(sdist, CHUBBY_LIBRARY="")
+
+
+@case
+def without_compiler():
+    """without a compiler, pip installs the package: it says what is missing, or uses a library
+    that is named later"""
+    needs_no_system_library()
+    _, sdist = build(TOP / "libchubby/python", "not-compiled")
+    pip, python = ROOM / "venv/bin/pip", ROOM / "venv/bin/python"
+    run(pip, "install", sdist, CHUBBY_LIBRARY="", CC="no-such-compiler")
+    said = run(python, "-c", "import chubby", status=1, CHUBBY_LIBRARY="")
+    assert "missing:\na C compiler (Debian package: build-essential)\n\n" in said, said
+    run(python, "-c", "import chubby")
+    run(pip, "uninstall", "-y", "chubby-lock")
 
 
 @case

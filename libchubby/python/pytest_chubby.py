@@ -1,0 +1,37 @@
+"""The pytest plugin of the chubby package: the fixtures `chubby_cell` and `chubby_client`.
+
+pytest loads this module in every project that has the package installed. It therefore imports
+chubby only when a test uses a fixture, because that import fails without the C library.
+"""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Iterator
+
+import pytest
+
+if TYPE_CHECKING:
+    import chubby.testing
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line(
+        "markers", "chubby_cell(replicas=1, name=None, tls=False): options for the test's cell")
+
+
+@pytest.fixture
+def chubby_cell(request: pytest.FixtureRequest,
+                monkeypatch: pytest.MonkeyPatch) -> Iterator[chubby.testing.Cell]:
+    """A new cell for this test. The environment variables of chubby point to it."""
+    from chubby.testing import Cell
+
+    marker = request.node.get_closest_marker("chubby_cell")
+    with Cell(**(marker.kwargs if marker else {})) as cell:
+        for name, value in cell.env.items():
+            monkeypatch.setenv(name, value)
+        yield cell
+
+
+@pytest.fixture
+def chubby_client(chubby_cell: chubby.testing.Cell) -> chubby.Client:
+    """A client of the test's cell, which is closed after the test."""
+    return chubby_cell.client()
