@@ -16,6 +16,7 @@ from lib.cell import TOP
 
 FILE = f"{TOP}/deploy/Containerfile"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+HOST_CAS = "/usr/local/share/ca-certificates/host.crt"
 
 
 def run(*words, **more):
@@ -72,6 +73,11 @@ class Image:
 
     def do_copy(self, arguments):
         *options, source, target = arguments.split()
+        if options == ["--from=docker.io/mambaorg/micromamba:2"]:
+            # No registry is needed: this machine's program stands in, with the CAs that it trusts.
+            run("cp", shutil.which("micromamba"), f"{self.root}{target}")
+            run("install", "-D", "/etc/ssl/certs/ca-certificates.crt", self.root + HOST_CAS)
+            return
         stage = self.roots[options[0].split("=")[1]] if options else f"{self.at}/context"
         run("cp", "-a", f"{stage}/{source}", f"{self.root}{target}")
 
@@ -102,13 +108,14 @@ class Image:
 def steps():
     """every step of deploy/Containerfile works; the image serves a lock, and not as root"""
     cases.needs_root("make roots")
-    cases.needs("debootstrap")
+    cases.needs("debootstrap", "micromamba")
     at = tempfile.mkdtemp(prefix="chubby-container-")
     base = ports.free_base(1)
     try:
         image = Image(at)
         assert image.user and not image.user.startswith("0"), image.user
         start = image.inside(*image.words["entrypoint"])
+        assert "\ngRPC 1.83" in run(*start, "version", "--verbose", env=image.env())
         # Without data it says what to do.
         r = subprocess.run([*start, *image.words["cmd"]], capture_output=True, text=True,
                            env=image.env(), timeout=30, check=False)

@@ -1,4 +1,5 @@
-"""deploy/static-tool and deploy/image: the tool in an empty root, and the image unpacked by umoci.
+"""deploy/static-tool, deploy/archive and deploy/image: programs in an empty root, and the image
+unpacked by umoci.
 No container engine runs: the test gives the entry point what an engine would.
 
 All of it runs in network namespaces of its own. `--arch arm64` tests that tool, under qemu.
@@ -17,7 +18,7 @@ import types
 from lib import cases, names_world, processes
 from lib import cell as cells
 from lib.cases import case
-from roots import chroot, run, static_tool, write
+from roots import INSIDE, chroot, run, static_tool, write
 
 ARCH = cases.option("arch", "")
 EMULATOR = ["/qemu"] if ARCH else []
@@ -115,6 +116,28 @@ def signals_once(b):
     shutil.copy(b.tool, f"{build}/cli/chubby")
     run(f"{cells.TOP}/test/cell/run", "signals", "time_out", "without_terminal",
         env=dict(os.environ, CHUBBY_BUILD=build))
+
+
+@case
+def archive(b):
+    """in a root without a shell or libraries, the archive runs a cell with TLS, also by a link"""
+    if ARCH:
+        raise cases.Skipped("the archive is for this machine's processor")
+    root = tempfile.mkdtemp(dir=b.room)
+    for directory in "proc", "dev", "opt", "data":
+        os.mkdir(f"{root}/{directory}")
+    os.chmod(root, 0o755)
+    os.chown(f"{root}/data", 1000, 1000)
+    run("tar", "-C", f"{root}/opt", "--strip-components=1", "-xf", run(
+        f"{cells.TOP}/deploy/archive", "--out", b.room, "--daemon", cells.CHUBBYD,
+        "--tool", b.tool).strip())
+    os.symlink("opt/bin/chubbyd", f"{root}/chubbyd")
+    user = shlex.join(chroot(root, "--userspec=1000:1000"))
+    assert run(*INSIDE, root, "sh", "-ec", f"""
+        {user} /chubbyd dev --data /data --replicas 3 --tls &
+        until [ -e {root}/data/env ]; do kill -0 $!; sleep 0.1; done
+        CHUBBY_TLS=/data/tls/administrator {user} /opt/bin/chubby lock --timeout 30s /ls/local/a \\
+            -- /chubbyd --version""") == run(cells.CHUBBYD, "--version")
 
 
 def laptop_command():

@@ -7,6 +7,10 @@ from lib.cell import TOP
 
 # The system's Python knows the packages that the code generator needs.
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+# The words before a root directory and a command. That root then has /proc and /dev, the command
+# has its own loopback network, and its processes end with it.
+INSIDE = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "sh", "-ec",
+          'ip link set lo up; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; exec "$@"']
 
 
 def run(*words, env=None, status=0):
