@@ -94,7 +94,11 @@ func (s *session) queueTime() time.Duration {
 // servers returns all that are known in a random order, with the connected ones first and the lost
 // master last.
 func (h *search) servers() []string {
-	servers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(h.given, h.members))))
+	members := h.members
+	if h.id == 0 && h.cellID == nil && !slices.Contains(members, h.master) {
+		members = nil // Behind a mapped port they may lead to another cell, and no id would tell.
+	}
+	servers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(h.given, members))))
 	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
 	connected := 0
 	for i, server := range servers {

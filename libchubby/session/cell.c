@@ -145,6 +145,17 @@ static bool cell_is_gone(const struct session *s)
 	return taken > 0 && !is_behind_mapping(s);
 }
 
+/* Before there is a session, only the application's addresses say which cell is meant. Behind a
+ * mapped port, the addresses that this cell advertises may lead to another one. */
+static bool is_misadvertised(struct session *s, const struct server *v, const struct reply *r)
+{
+	if (v >= s->servers + s->given_count)
+		return differ(&v->cell_id, &s->mapped);
+	if (r->error == ERROR_OK && r->kind == MESSAGE_FIND_MASTER)
+		s->mapped = names(r, v) ? id_of(BYTES_NONE) : v->cell_id;
+	return false;
+}
+
 bool cell_is_other(struct session *s, struct server *v, const struct reply *r)
 {
 	v->cell_id = id_of(r->cell_id);
@@ -152,6 +163,8 @@ bool cell_is_other(struct session *s, struct server *v, const struct reply *r)
 		     (r->error == ERROR_WRONG_CELL || differ(&v->cell_id, &s->cell_id));
 	if (s->id.n == 0 && s->wanted.known)
 		v->foreign = trial_is_other_cell(v->address, r, s->wanted.bytes, s->cells_trouble);
+	else if (s->id.n == 0)
+		v->foreign = is_misadvertised(s, v, r);
 	if (s->id.n != 0 && !v->foreign && r->error == ERROR_OK && r->kind == MESSAGE_FIND_MASTER)
 		members_told(s, v, r);
 	return v->foreign;

@@ -214,6 +214,7 @@ struct session {
 
 	struct cell_id cell_id; /* of the cell whose session it is, or is about to be */
 	struct cell_id agreed;  /* to which all servers of the application belong */
+	struct cell_id mapped;  /* which has answered at an address that it does not advertise */
 	struct cell_id wanted;  /* which the application has named */
 	struct survey *survey;  /* owned; NULL: none is under way */
 	char cells_trouble[TRIALS_TROUBLE_BYTES]; /* on servers of different cells; or empty */

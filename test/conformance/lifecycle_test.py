@@ -9,6 +9,7 @@ import pathlib
 import resource
 import shutil
 import signal
+import socket
 import tempfile
 import threading
 import time
@@ -66,6 +67,28 @@ def mapped_port(command):
             advertised.to = mapped.to  # Cell.start() asks at this address.
             s.cell.start()
         assert_keeps(s, d, token)
+
+
+@case
+def mapped_port_connecting(command):
+    """a client whose replica stops while it connects through a mapped port does not take the lock
+    in another cell that answers at the advertised address"""
+    with Scene(1, False, USUAL_S).playing() as s, cells.Cell(1, tls=False) as other, \
+            Relay(s.cell.base + 1) as mapped:
+        s.relays[1].to = other.base + 1
+        # The client learns the advertised address, but its CreateSession does not arrive.
+        creation = mapped.delay(socket.gethostname().encode())
+        d = s.start_driver(command, CHUBBY_SERVERS=f"127.0.0.1:{mapped.port}")
+        d.expect("-", "ready")
+        d.send("lock", "a", PATH)
+        cells.wait_for("the request for a session", lambda: creation.server)
+        real, mapped.to, retries = mapped.to, s.cell.base + 2, mapped.accepted + 4
+        mapped.mend()
+        cells.wait_for("more attempts at the mapped port",
+                       lambda: mapped.accepted >= retries or d.said("a", *OUTCOMES))
+        mapped.to = real
+        token = d.granted("a")
+        never(s.tokens() != [token], "the lock was granted by the other cell")
 
 
 @case

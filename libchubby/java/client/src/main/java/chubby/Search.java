@@ -451,6 +451,9 @@ final class Search extends Recoverable {
         } else if (!route.id().isEmpty() && !route.id().equals(found.getCellId())) {
             note(server, Link.error(Wire.Code.WRONG_CELL,
                     "its cell has not the id that the table of cells names"), false);
+        } else if (isMisadvertised(server, found)) {
+            note(server, Link.error(Wire.Code.WRONG_CELL,
+                    "the cell advertises this address, but another cell answers there"), false);
         } else {
             note(server, Link.error(Wire.Code.UNAVAILABLE,
                     "it names the master " + found.getAddress()), true);
@@ -468,6 +471,17 @@ final class Search extends Recoverable {
                 }
             }
         }
+    }
+
+    /** Behind a mapped port, the addresses that a cell advertises may lead to another cell. */
+    private boolean isMisadvertised(Server server, FindMasterReply found) {
+        if (given.contains(server)) {
+            session.mappedCellId = found.getServersList().contains(server.address)
+                    ? ByteString.EMPTY : found.getCellId();
+            return false;
+        }
+        return cellId.isEmpty() && !session.mappedCellId.isEmpty()
+                && !session.mappedCellId.equals(found.getCellId());
     }
 
     /**

@@ -53,6 +53,8 @@ final class Session extends Recoverable {
     /** The servers of the route through which a master was last found. */
     List<String> reachedBy = List.of();
     volatile ByteString cellId = ByteString.EMPTY;
+    /** The cell that has answered at a given address which it does not advertise, if any. */
+    ByteString mappedCellId = ByteString.EMPTY;
     long epoch;
     long returnWithinMs;
     long lastHandleNumber;
