@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import ctypes
 import os
+import re
 import subprocess
 import tempfile
 from pathlib import Path
@@ -13,8 +14,8 @@ SOURCE_PATTERNS = (
     "meson.build", "meson_options.txt", "deploy/dependencies.sh", "deploy/packages.sh",
     "deploy/third-party-notices.txt", "deploy/subprojects/*.wrap",
     "deploy/subprojects/packagefiles/*/meson.build", "proto/meson.build", "proto/chubby/*/*.proto",
-    "proto/chubby/*/meson.build", "libchubby/**/meson.build", "libchubby/**/*.[ch3]",
-    "libchubby/libchubby.map")
+    "proto/chubby/*/meson.build", "libchubby/**/meson.build", "libchubby/**/*.[ch]",
+    "libchubby/man/*", "libchubby/libchubby.map", "deploy/subprojects/packagecache/*")
 BUILD = """
 . deploy/dependencies.sh
 missing=$(dependencies_missing library)
@@ -66,5 +67,6 @@ def build(top: Path) -> bytes:
             raise BuildError(f"The build needs bash: {error}") from None
         if result.returncode != 0:
             lines = result.stdout.decode(errors="replace").strip().splitlines()
-            raise BuildError("\n".join(lines[-LOG_LINES_KEPT:]))
+            errors = [line for line in lines if re.search(r"\b(ERROR|error)\b", line)]
+            raise BuildError("\n".join((errors or lines)[-LOG_LINES_KEPT:]))
         return Path(room, "build/libchubby", SONAME).read_bytes()

@@ -25,7 +25,7 @@ def chubby_cell(request: pytest.FixtureRequest,
     from chubby.testing import Cell
 
     marker = request.node.get_closest_marker("chubby_cell")
-    with Cell(**(marker.kwargs if marker else {})) as cell:
+    with Cell(*marker.args, **marker.kwargs) if marker else Cell() as cell:
         for name, value in cell.env.items():
             monkeypatch.setenv(name, value)
         yield cell

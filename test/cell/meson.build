@@ -250,6 +250,7 @@ cell_tests = [
   ['grpc_versions-between', 'soak', 3600, 'clock_shim peer_name_shim', 'grpc_versions between'],
   ['image',            'builds nightly', 900, 'told'],
   ['pip',              'builds nightly', 600, ''],
+  ['pip-compiles',     'builds',  600, '', 'pip compiles_library'],
   ['ports',            'builds nightly', 900, ''],
   ['releases',         'builds',  900, '', 'releases --release previous'],
   ['releases-252e475', 'builds nightly', 900, '', 'releases earlier --release 252e475'],

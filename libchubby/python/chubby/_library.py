@@ -29,7 +29,9 @@ def open_library() -> ctypes.CDLL:
             return ctypes.CDLL(name)
         except OSError as error:
             errors.append(str(error))
+    advice = ("Correct CHUBBY_LIBRARY, or unset it to use the wheel's library or the package "
+              "libchubby0." if chosen else
+              "Install the manylinux wheel, which contains it, install the package libchubby0, or "
+              f"set CHUBBY_LIBRARY to the path of libchubby.so.{_build_failure()}")
     raise ImportError(f"chubby needs its C library ({'; '.join(errors)}), which runs only on "
-                      "Linux. Install the manylinux wheel, which contains it, install the package "
-                      "libchubby0, or set CHUBBY_LIBRARY to the path of libchubby.so."
-                      + ("" if chosen else _build_failure()))
+                      f"Linux. {advice}")

@@ -41,10 +41,12 @@ class Cell:
     """The environment variables that lead other programs to this cell."""
 
     def __init__(self, replicas: int = 1, *, name: str | None = None, tls: bool = False) -> None:
-        program = shutil.which(os.environ.get("CHUBBYD") or "chubbyd")
+        wanted = os.environ.get("CHUBBYD") or "chubbyd"
+        program = shutil.which(wanted)
         if program is None:
-            raise FileNotFoundError("chubbyd was not found. Put it in PATH, or set CHUBBYD to its "
-                                    "path. The archive in docs/install.md needs no installation.")
+            raise FileNotFoundError(f"The program {wanted!r} was not found. Put chubbyd in PATH, "
+                                    "or set CHUBBYD to its path. The archive in docs/install.md "
+                                    "needs no installation.")
         with contextlib.ExitStack() as stack:
             room = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="chubby-")))
             self._stack, self._log, self.directory = stack, room / "log", room / "cell"
