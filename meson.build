@@ -98,13 +98,13 @@ python = find_program('python3')
 
 # "base/ids.h", "wire/message.h" resolve here; a layer of the daemon includes "paxos/paxos.h".
 lib_inc = include_directories('libchubby')
-daemon_inc = include_directories('daemon')
 
 if with_tool
   jansson_dep = dependency('jansson', kwargs: linking)
   crypto_dep = dependency('libcrypto', version: '>=3.0', kwargs: linking)
 endif
 if with_daemon
+  daemon_inc = include_directories('daemon')
   sqlite_dep = dependency('sqlite3', version: '>=3.40')
   grpc_prefix = get_option('grpc_prefix')
   grpc_dirs = []
@@ -137,11 +137,12 @@ foreach dep : [xxhash_dep, sodium_dep, openssl_dep] + (with_daemon ? [sqlite_dep
   add_project_dependencies(dep.partial_dependency(compile_args: true), language: 'c')
 endforeach
 # These two libraries consist of macros. Meson downloads them only if the system lacks them.
-if not cc.has_header('uthash.h')
+# It cannot use the wraps of a subproject that keeps them in a nested directory.
+if not cc.has_header('uthash.h', required: meson.is_subproject())
   add_project_dependencies(declare_dependency(
     include_directories: subproject('uthash').get_variable('headers')), language: 'c')
 endif
-if with_daemon and not cc.has_header('bsd/sys/tree.h')
+if with_daemon and not cc.has_header('bsd/sys/tree.h', required: meson.is_subproject())
   add_project_dependencies(declare_dependency(
     include_directories: subproject('libbsd').get_variable('headers')), language: 'c')
 endif

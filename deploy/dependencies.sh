@@ -153,6 +153,15 @@ build_uses_environment() # BUILD
 
 # ---- the choice -------------------------------------------------------------------------------
 
+# Whether the remaining packages should come from Debian, although meson could download what it
+# needs. That holds for users of Debian's meson, and where root has installed Debian's libraries.
+prefers_debian()
+{
+	[ "$(command -v meson)" -ef /usr/bin/meson ] ||
+		{ packages_is_debian && [ -z "$(packages_missing libgrpc-dev)" ] &&
+			has_terminal='' packages_find_root; }
+}
+
 # Chooses where the dependencies come from, and prepares the variables of this shell for meson.
 # LEVEL is build, quick or plain. If something is still missing afterwards, the build may work
 # without it, so the caller continues and calls dependencies_advise.
@@ -176,8 +185,7 @@ dependencies_ensure() # BUILD LEVEL MAY_INSTALL
 	[[ -z ${CONDA_PREFIX-} || ! -e $conda_modules/grpc.pc ]] ||
 		export PKG_CONFIG_PATH=${PKG_CONFIG_PATH:+$PKG_CONFIG_PATH:}$conda_modules
 	[ -n "$(dependencies_missing "${DEPENDENCY_GROUPS[@]}")" ] || is_complete=yes
-	# With Debian's meson, the remaining packages should come from Debian too.
-	if [ -n "$is_complete" ] && [ ! "$(command -v meson)" -ef /usr/bin/meson ]; then
+	if [ -n "$is_complete" ] && ! prefers_debian; then
 		use_present
 	elif [ -z "$is_complete" ] && environment_is_complete; then
 		use_environment

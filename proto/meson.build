@@ -12,8 +12,8 @@ endif
 # Debian builds libprotobuf-nanopb with PB_ENABLE_MALLOC: its users must define the same.
 nanopb_args = ['-DPB_ENABLE_MALLOC=1']
 nanopb_lib = cc.find_library('protobuf-nanopb', has_headers: 'pb_encode.h',
-  header_include_directories: nanopb_headers, required: false)
-nanopb_plugin = find_program('protoc-gen-nanopb', required: false)
+  header_include_directories: nanopb_headers, required: meson.is_subproject())
+nanopb_plugin = find_program('protoc-gen-nanopb', required: meson.is_subproject())
 pb_env = environment()
 if nanopb_lib.found() and nanopb_plugin.found()
   protoc = find_program(fs.parent(nanopb_plugin.full_path()) / 'protoc', 'protoc')

@@ -6,12 +6,11 @@ endif
 
 # What all unit tests in C have. The compiler cannot know that a cmocka assertion that fails does not
 # return. `NAME_test CASE...` runs single cases: see unit/cases.c.
-unit_args = '-Wno-null-dereference'
+# cmocka 2 deprecates assertions whose replacements Debian's version lacks.
+unit_args = ['-Wno-null-dereference', '-Wno-deprecated-declarations']
 unit_dep = declare_dependency(
   link_with: static_library('cases', 'unit/cases.c', dependencies: cmocka_dep, build_by_default: false),
   include_directories: include_directories('unit'),
-  # cmocka 2 deprecates assertions whose replacements Debian's version lacks.
-  compile_args: '-Wno-deprecated-declarations',
   link_args: '-Wl,--wrap=_cmocka_run_group_tests', dependencies: cmocka_dep)
 
 # Programs with sanitizers are several times as slow, so their tests take fewer seeds.

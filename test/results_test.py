@@ -27,7 +27,8 @@ def outcome(source, ci=""):
             json.dump({"name": "some", "result": "FAIL" if r.returncode else "OK", "command": [],
                        "starttime": 1, "duration": 1, "stdout": r.stdout, "stderr": r.stderr}, f)
         r = subprocess.run(
-            [f"{TOP}/test/results", "--commit", "abc", "--mode", "default", "--run", run, "report"],
+            [sys.executable, f"{TOP}/test/results", "--commit", "abc", "--mode", "default",
+             "--run", run, "report"],
             input="test build: some\n", capture_output=True, text=True, cwd=room, check=False)
     return r.returncode, r.stdout
 

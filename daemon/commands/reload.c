@@ -16,6 +16,8 @@
 #include "commands/run_check.h"
 #include "config/run_settings.h"
 
+/* See deploy/bundle/launcher.c. */
+#define LOADER_ARGUMENTS 5
 #define PROGRAM "chubbyd reload"
 /* The longest command line that this program reads. */
 #define COMMAND_MAX_BYTES ((size_t)1 << 20)
@@ -54,7 +56,13 @@ static char **list_words(struct buffer *words, int *ret_count)
 	char **list = NULL;
 	int count = 0;
 
-	for (at += strlen(at) + 1; at < end; at += strlen(at) + 1) {
+	at += strlen(at) + 1;
+	/* The launcher of the relocatable archive puts the loader's arguments first. */
+	if (at < end && strcmp(at, "--argv0") == 0) {
+		for (int i = 0; i < LOADER_ARGUMENTS && at < end; i++)
+			at += strlen(at) + 1;
+	}
+	for (; at < end; at += strlen(at) + 1) {
 		list = mem_realloc_array(list, (size_t)count + 2, sizeof(*list));
 		list[count++] = at;
 		list[count] = NULL;

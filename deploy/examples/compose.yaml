@@ -1,8 +1,11 @@
 # A development cell for Docker Compose or Podman Compose. It has no TLS and no authentication.
 # Other services reach it with CHUBBY_SERVERS=chubby:7401, and the host at 127.0.0.1:7401.
+name: chubby
+
 services:
   chubby:
     image: chubby:0.5.0
+    pull_policy: never  # Build the image first, as docs/install.md describes.
     command: dev --data /var/lib/chubby --replicas 1 --http --zookeeper --insecure-publish
     ports:
       - 127.0.0.1:7401:7401  # clients

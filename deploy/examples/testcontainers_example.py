@@ -1,6 +1,7 @@
 """A pytest fixture that starts a development cell with Testcontainers, and a test that uses it.
 
-It needs a container engine with the image, and `pip install testcontainers pytest`.
+It needs a container engine with the image, the package chubby-lock (see docs/install.md), and
+`pip install testcontainers pytest`.
 """
 from typing import Iterator
 
@@ -17,11 +18,13 @@ COMMAND = "dev --data /var/lib/chubby --replicas 1 --insecure-publish"
 def servers() -> Iterator[str]:
     """The address of the cell, at the port that the engine has chosen."""
     with DockerContainer(IMAGE).with_command(COMMAND).with_exposed_ports(7401) as container:
+        # The engine accepts connections before the cell does, so this waits inside the container.
+        status, output = container.exec("chubby ls --timeout 60s /ls/local")
+        assert status == 0, output
         yield f"{container.get_container_host_ip()}:{container.get_exposed_port(7401)}"
 
 
 def test_lock(servers: str) -> None:
-    # The client retries until the cell has started, so the fixture does not need to wait.
-    with chubby.Client(servers, connect_timeout=60) as client:
+    with chubby.Client(servers) as client:
         with client.lock("/ls/local/job") as hold:
             assert hold.token > 0

@@ -137,7 +137,8 @@ def archive(b):
         {user} /chubbyd dev --data /data --replicas 3 --tls &
         until [ -e {root}/data/env ]; do kill -0 $!; sleep 0.1; done
         CHUBBY_TLS=/data/tls/administrator {user} /opt/bin/chubby lock --timeout 30s /ls/local/a \\
-            -- /chubbyd --version""") == run(cells.CHUBBYD, "--version")
+            -- /chubbyd --version
+        {user} /chubbyd reload $(cat {root}/data/1/pid) >&2""") == run(cells.CHUBBYD, "--version")
 
 
 def laptop_command():
