@@ -117,6 +117,11 @@ use_environment()
 {
 	export PATH="$ENVIRONMENT/bin:$PATH" PKG_CONFIG_PATH=$ENVIRONMENT/lib/pkgconfig
 	export PYTHONNOUSERSITE=1
+	# conda's Python has its own authorities, which lack that of a company's proxy or mirror.
+	local bundle
+	for bundle in /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; do
+		[ ! -r "$bundle" ] || export SSL_CERT_FILE=${SSL_CERT_FILE:-$bundle}
+	done
 	unset PKG_CONFIG
 	uses_environment=yes
 	use_present
