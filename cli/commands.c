@@ -6,6 +6,7 @@
 #include "admin/admin.h"
 #include "base/version.h"
 #include "claims/claims.h"
+#include "discovery/discovery.h"
 #include "fence/fence.h"
 #include "files/files.h"
 #include "inspect/inspect.h"
@@ -31,6 +32,7 @@ const struct command *const commands[] = {
 	&command_reap,
 	&command_check,
 	&command_fence,
+	&command_key_name,
 	&command_ls,
 	&command_watch,
 	&command_wait,
@@ -50,6 +52,8 @@ const struct command *const commands[] = {
 	&command_barrier,
 	&command_shards,
 	&command_shard_of,
+	&command_register,
+	&command_members,
 	&command_status,
 	&command_doctor,
 	&command_sessions,

@@ -1339,6 +1339,63 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_data_watch_new(
 /* Ends the watch, and waits for a callback that runs on another thread. NULL is allowed. */
 CHUBBY_API void chubby_data_watch_free(struct chubby_data_watch *watch);
 
+/* ---- key names ------------------------------------------------------------------------------ */
+
+#define CHUBBY_NAME_MAX_BYTES 255
+
+/* Turns any key, such as a URL or a Base64 id, into the name of a node, and returns `ret_name`.
+ * Different keys get different names, and the clients in all languages compute the same name. */
+CHUBBY_API char *chubby_key_name(const void *key, size_t size_bytes,
+				 char ret_name[CHUBBY_NAME_MAX_BYTES + 1]);
+
+/* ---- service discovery ---------------------------------------------------------------------- */
+
+/*
+ * The instances of a service register a value, such as their address, in one directory. Both kinds
+ * of object outlive sessions, so each connects by itself with `config`. That may be NULL, and must
+ * otherwise stay unchanged until the object is freed. `wait_ms` is -1 for no limit.
+ */
+#define CHUBBY_MEMBER_VALUE_MAX_BYTES 16384
+
+struct chubby_registration;
+struct chubby_members;
+
+/* Is told of failures that the object retries. It may run on a thread of the object. */
+typedef void chubby_discovery_log(void *context, const char *message);
+
+/* Prepares a registration. `value` is UTF-8 and not empty. If `name` is NULL, it is the key name of
+ * the value. Registrations with the same name and value share one entry. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_registration_new(
+	const struct chubby_config *config, const char *path, const char *name, const char *value,
+	struct chubby_registration **ret_registration, struct chubby_error *ret_error);
+CHUBBY_API void chubby_registration_set_log(struct chubby_registration *registration,
+					    chubby_discovery_log *log, void *context);
+/* Returns when the member is visible. A thread then publishes it again after a lost session or a
+ * deletion. BUSY: the name still has another value after `wait_ms`. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_registration_publish(
+	struct chubby_registration *registration, int64_t wait_ms, struct chubby_error *ret_error);
+/* Withdraws the member, and waits for that as chubby_disconnect() does. NULL is allowed. */
+CHUBBY_API void chubby_registration_free(struct chubby_registration *registration);
+
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_members_new(const struct chubby_config *config,
+							       const char *path,
+							       struct chubby_members **ret_members,
+							       struct chubby_error *ret_error);
+CHUBBY_API void chubby_members_set_log(struct chubby_members *members, chubby_discovery_log *log,
+				       void *context);
+/* The first call reads the list. Each later one waits until the list has changed, and retries all
+ * errors, so it fails only with DEADLINE_EXCEEDED or CANCELLED. The list stays usable then. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_members_next(struct chubby_members *members,
+								int64_t wait_ms,
+								struct chubby_error *ret_error);
+/* The list is sorted by name. Its texts are valid until the next chubby_members_next(). */
+CHUBBY_API size_t chubby_members_count(const struct chubby_members *members);
+CHUBBY_API const char *chubby_members_name(const struct chubby_members *members, size_t index);
+CHUBBY_API const char *chubby_members_value(const struct chubby_members *members, size_t index);
+/* Any thread may call this. The present and all later waits end with CANCELLED. */
+CHUBBY_API void chubby_members_cancel(struct chubby_members *members);
+CHUBBY_API void chubby_members_free(struct chubby_members *members);
+
 #ifdef __cplusplus
 }
 #endif

@@ -25,7 +25,8 @@ chubby_admin = static_library('chubby_admin', 'admin/cell_init.c', 'admin/operat
   kwargs: part_options)
 chubby_client = static_library('chubby_client',
   files('api/claim.c', 'api/offer.c'),
-  files('recipes/barrier_tickets.c'),
+  files('discovery/members.c', 'discovery/registration.c', 'discovery/service.c'),
+  files('recipes/barrier_tickets.c', 'recipes/key_name.c'),
   files('recipes/assignment.c', 'recipes/sha256.c', 'recipes/shard.c', 'recipes/shards.c', 'recipes/shards_join.c'),
   files('recipes/shards_gate.c', 'recipes/shards_health.c'),
   files('recipes/queue_find.c', 'recipes/queue_read.c'),

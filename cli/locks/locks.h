@@ -6,7 +6,8 @@
 #include "child/child.h"
 
 extern const struct command command_lock, command_watch, command_wait, command_elect,
-	command_leader, command_queue, command_semaphore, command_barrier, command_shards;
+	command_leader, command_queue, command_semaphore, command_barrier, command_shards,
+	command_key_name;
 
 /* ---- once.c: one run for all machines ------------------------------------------------------- */
 

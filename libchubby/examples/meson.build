@@ -18,3 +18,4 @@ foreach name : ['shard_of', 'shards']
 endforeach
 example_programs += executable('example_per_key', 'per_key/per_key.c', dependencies: chubby_dep)
 example_programs += executable('example_claim', 'claims/claim.c', dependencies: chubby_dep)
+example_programs += executable('example_discovery', 'discovery/discovery.c', dependencies: chubby_dep)

@@ -71,6 +71,11 @@ man3 = {
     'chubby_shards_free', 'chubby_shard_wait', 'chubby_shard_on_stop', 'chubby_shard_fail'],
   'chubby_shard_of': ['chubby_assignment_new', 'chubby_assignment_compute', 'chubby_assignment_free'],
   'chubby_data_watch_new': ['chubby_data_watch_free'],
+  'chubby_key_name': [],
+  'chubby_registration_new': ['chubby_registration_set_log', 'chubby_registration_publish',
+    'chubby_registration_free', 'chubby_members_new', 'chubby_members_set_log',
+    'chubby_members_next', 'chubby_members_count', 'chubby_members_name', 'chubby_members_value',
+    'chubby_members_cancel', 'chubby_members_free'],
 }
 install_man('chubby-cells.5')
 foreach page, names : man3

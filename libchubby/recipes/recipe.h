@@ -99,6 +99,8 @@ STEP step_read(struct attempt *a, const char *path, struct chubby_contents *ret_
 STEP step_list(struct attempt *a, struct chubby_handle *directory, struct chubby_dir *ret_dir);
 STEP step_list_path(struct attempt *a, const char *path, struct chubby_dir *ret_dir);
 STEP step_multi(struct attempt *a, const struct chubby_op *ops, size_t count);
+/* Returns a revision after which wait_change() misses nothing that later steps do not show. */
+STEP step_revision(struct attempt *a, const char *path, uint64_t *ret_revision);
 STEP step_check(struct attempt *a, const char *sequencer, uint64_t *ret_token);
 /* Opens a node and takes its lock, with the attempt's lock-delay. BUSY: it is not free. Unless
  * the attempt is a try, it waits for a shared lock, which a restored cell bars for a while. */

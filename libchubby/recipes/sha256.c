@@ -73,7 +73,7 @@ static void block_add(uint32_t state[8], const uint8_t block[BLOCK_BYTES])
 	state[7] += h;
 }
 
-uint64_t sha256_prefix(struct bytes message)
+void sha256(struct bytes message, uint8_t ret_digest[SHA256_BYTES])
 {
 	/* The fractions of the square roots of the first 8 primes. */
 	uint32_t state[8] = {0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a,
@@ -94,5 +94,17 @@ uint64_t sha256_prefix(struct bytes message)
 	for (size_t i = 0; i < LENGTH_BYTES; i++)
 		last[BLOCK_BYTES - 1 - i] = (uint8_t)(bits >> 8 * i);
 	block_add(state, last);
-	return (uint64_t)state[0] << 32 | state[1];
+	for (size_t i = 0; i < SHA256_BYTES; i++)
+		ret_digest[i] = (uint8_t)(state[i / 4] >> (24 - 8 * (i % 4)));
+}
+
+uint64_t sha256_prefix(struct bytes message)
+{
+	uint8_t digest[SHA256_BYTES];
+	uint64_t prefix = 0;
+
+	sha256(message, digest);
+	for (size_t i = 0; i < sizeof(prefix); i++)
+		prefix = prefix << 8 | digest[i];
+	return prefix;
 }

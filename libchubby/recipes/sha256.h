@@ -7,6 +7,9 @@
 
 #include "base/bytes.h"
 
+#define SHA256_BYTES 32
+
+void sha256(struct bytes message, uint8_t ret_digest[SHA256_BYTES]);
 /* Returns the first 8 bytes of the digest as a big-endian number. */
 uint64_t sha256_prefix(struct bytes message);
 

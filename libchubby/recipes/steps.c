@@ -108,6 +108,24 @@ enum chubby_code step_multi(struct attempt *a, const struct chubby_op *ops, size
 	return code == CHUBBY_OK ? chubby_multi_finish(call, NULL, NULL, &a->error) : code;
 }
 
+enum chubby_code step_revision(struct attempt *a, const char *path, uint64_t *ret_revision)
+{
+	struct chubby_changes changes;
+	struct chubby_call *call;
+	enum chubby_code code = chubby_changes_start(a->recipe->cell, path, 0, 0, NULL, NULL, &call,
+						     &a->error);
+
+	if (code == CHUBBY_OK)
+		code = attempt_step(a, call);
+	if (code == CHUBBY_OK)
+		code = chubby_changes_finish(call, &changes, &a->error);
+	if (code != CHUBBY_OK)
+		return code;
+	*ret_revision = changes.revision > 0 ? changes.revision : 1;
+	chubby_changes_free(&changes);
+	return CHUBBY_OK;
+}
+
 enum chubby_code wait_change(struct attempt *a, const char *path, uint64_t *after)
 {
 	struct chubby_changes changes;

@@ -1,11 +1,12 @@
 /*
- * Locks one path after the other, and leaves no node behind.
+ * Locks one key after the other, and leaves no node behind.
  *
- *   per_key /ls/local/order-1 /ls/local/order-2
+ *   per_key /ls/local/orders 42 https://example.org/cart
  */
 #include <chubby.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 int main(int argc, char **argv)
 {
@@ -13,13 +14,16 @@ int main(int argc, char **argv)
 	struct chubby *cell = NULL;
 	enum chubby_code code = chubby_connect(NULL, &cell, &error);
 
-	for (int i = 1; i < argc && code == CHUBBY_OK; i++) {
+	for (int i = 2; i < argc && code == CHUBBY_OK; i++) {
+		char name[CHUBBY_NAME_MAX_BYTES + 1], path[2048];
 		struct chubby_lock *lock;
 
-		code = chubby_lock_ephemeral(cell, argv[i], NULL, 0, NULL, &lock, &error);
+		snprintf(path, sizeof(path), "%s/%s", argv[1],
+			 chubby_key_name(argv[i], strlen(argv[i]), name));
+		code = chubby_lock_ephemeral(cell, path, NULL, 0, NULL, &lock, &error);
 		if (code != CHUBBY_OK)
 			break;
-		printf("holding %s with token %" PRIu64 "\n", argv[i], chubby_lock_token(lock));
+		printf("holding %s with token %" PRIu64 "\n", path, chubby_lock_token(lock));
 		chubby_unlock(lock);
 	}
 	if (code != CHUBBY_OK)

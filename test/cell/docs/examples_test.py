@@ -193,8 +193,23 @@ def two_locks():
 def per_key():
     """per_key: tokens rise although the node is deleted after each lock"""
     with cells.Cell(replicas=1) as c:
-        first, second = re.findall(r"token (\d+)", run(c, "per_key", *["/ls/local/order-1"] * 2))
+        first, second = re.findall(r"token (\d+)",
+                                   run(c, "per_key", "/ls/local", *["order-1/a"] * 2))
         assert int(first) < int(second) and "order-1" not in c.chubby("ls", "/ls/local").stdout
+
+
+@case
+def discovery():
+    """discovery: each process prints the addresses of both"""
+    with cells.Cell(replicas=1) as c:
+        first = start(c, "discovery", "/ls/local/web", "a:1")
+        assert first.stdout.readline() == "members: a:1\n"
+        second = start(c, "discovery", "/ls/local/web", "b:2")
+        for p in first, second:
+            assert p.stdout.readline() == "members: a:1 b:2\n"
+            p.kill()
+            p.communicate()
+        assert "below the cell's root" in run(c, "discovery", "/ls/local", "a:1", status=1)
 
 
 @case
