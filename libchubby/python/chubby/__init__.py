@@ -8,22 +8,27 @@
 chubby.aio has the same for asyncio.
 """
 from ._claims import Claim
+from ._election import Leader
 from ._errors import (AlreadyHeld, AmbiguousHold, Cancelled, ChubbyError, Code, Deadlock, Exists,
-                      GenerationMismatch, InvalidArgument, LockLost, LockTimeout, NotEmpty,
-                      NotFound, NotHeld, OutcomeUnknown, PermissionDenied, SessionExpired,
+                      GenerationMismatch, GuardFailed, InvalidArgument, LockLost, LockTimeout,
+                      NotEmpty, NotFound, NotHeld, OutcomeUnknown, PermissionDenied, SessionExpired,
                       StorageFull, Unavailable)
 from ._fenced_file import FencedFile, StaleToken
+from ._keys import key_name
+from ._multi import Op
 from ._nodes import Stat
+from ._observer import LockEvent
 from ._session import State
 from ._shards import shard_of
 from ._threads import (Barrier, Client, Counter, DoubleBarrier, Election, Job, Lock, Queue,
-                       Semaphore, Shard, Shards, Term, Watch)
+                       Registration, Semaphore, Shard, Shards, Term, Watch)
 
 __all__ = [
     "AlreadyHeld", "AmbiguousHold", "Barrier", "Cancelled", "ChubbyError", "Claim", "Client",
     "Code", "Counter", "Deadlock", "DoubleBarrier", "Election", "Exists", "FencedFile",
-    "GenerationMismatch", "InvalidArgument", "Job", "Lock", "LockLost", "LockTimeout", "NotEmpty",
-    "NotFound", "NotHeld", "OutcomeUnknown", "PermissionDenied", "Queue", "Semaphore",
-    "SessionExpired", "Shard", "Shards", "StaleToken", "Stat", "State", "StorageFull", "Term",
-    "Unavailable", "Watch", "shard_of",
+    "GenerationMismatch", "GuardFailed", "InvalidArgument", "Job", "Leader", "Lock", "LockEvent",
+    "LockLost", "LockTimeout", "NotEmpty", "NotFound", "NotHeld", "Op", "OutcomeUnknown",
+    "PermissionDenied", "Queue", "Registration", "Semaphore", "SessionExpired", "Shard", "Shards",
+    "StaleToken", "Stat", "State", "StorageFull", "Term", "Unavailable", "Watch", "key_name",
+    "shard_of",
 ]

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import inspect
 import math
 import os
 import sys
@@ -23,6 +24,7 @@ from ._attempt import Attempt
 from ._barriers import Party
 from ._errors import Code
 from ._listeners import Course, Listeners, worst
+from ._observer import Observer
 from ._session import Session, State, close_together, during_exit
 from ._shutdown import Work
 
@@ -46,9 +48,12 @@ def _script_name() -> str | None:
 
 
 class BaseClient:
+    _observer: Observer | None = None
+
     def __init__(self, servers: str | Iterable[str] | None = None, *, cell: str | None = None,
                  tls: Path | None = None, lease: Seconds = 12, grace: Seconds = 45,
-                 connect_timeout: Seconds = 10, call_timeout: Seconds | None = None) -> None:
+                 connect_timeout: Seconds = 10, call_timeout: Seconds | None = None,
+                 observer: Observer | None = None) -> None:
         """Asks nobody: the first call opens the session. Times are seconds or timedeltas.
 
         `servers` is "host:port,host:port" or a list, and `tls` the directory with the certificates.
@@ -58,7 +63,13 @@ class BaseClient:
 
         `call_timeout` limits each request, except a wait for a lock. By default, a request waits
         until the session expires.
+
+        observer(event) is told when a wait or a hold of a lock, a semaphore or an election ends. It
+        may run on any thread, and should return quickly. A pickled client has no observer.
         """
+        if inspect.iscoroutinefunction(observer):
+            raise TypeError("The observer must be a plain function, also for chubby.aio.")
+        self._observer = observer
         texts = {"servers": None if servers is None else arguments.servers(servers),
                  "cell": cell, "tls": tls, "command": _script_name()}
         times = {"lease": arguments.seconds("lease", lease),
@@ -95,7 +106,7 @@ class BaseClient:
             return BaseClient._for_path, (self._part_of, f"/ls/{self._settings['cell']}")
         ours = ("_identity", "_settings", "_mutex", "_session", "_session_count", "_listeners",
                 "_course", "_part_of", "_parts", "_own_names", "_lasting", "_parties", "_hub",
-                "_works")
+                "_works", "_observer")
         added = {name: value for name, value in vars(self).items() if name not in ours}
         return _unpickle, (type(self), self._identity, self._settings), added
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 import contextlib
 import os
 import time
+from typing import NamedTuple
 
 from . import _arguments as arguments
 from . import _native as n
 from . import _nodes as nodes
 from ._arguments import Path, Seconds
-from ._attempt import Attempt
+from ._attempt import Attempt, TimeIsOver
 from ._callbacks import log
 from ._errors import (Cancelled, ChubbyError, Code, Exists, LockLost, NotFound, OutcomeUnknown,
                       SessionExpired, Unavailable, error_of)
@@ -20,6 +21,7 @@ from ._holds import Hold, has_ended
 from ._shutdown import Work
 
 RETRY_SECONDS = 1.0
+REVOCATION_SECONDS = 30.0
 
 
 class Candidate(Source):
@@ -64,7 +66,12 @@ class Candidate(Source):
         handle.close()
 
 
-async def leader(a: Attempt, path: str) -> str | None:
+class Leader(NamedTuple):
+    identifier: str
+    token: int  # Each term has a larger one.
+
+
+async def _current(a: Attempt, path: str) -> Leader | None:
     """The file may outlive the lock, so it counts only if the master confirms its sequencer."""
     nodes.check_recipe_path(path)
     try:
@@ -76,7 +83,36 @@ async def leader(a: Attempt, path: str) -> str | None:
             return None
         raise nodes.not_a_directory(path) from None
     sequencer, newline, address = n.decode(data).partition("\0")[0].partition("\n")
-    return address if newline and await nodes.check_sequencer(a, sequencer) else None
+    token = await nodes.token_of(a, sequencer) if newline else None
+    return None if token is None else Leader(address, token)
+
+
+async def leader(a: Attempt, path: str) -> str | None:
+    found = await _current(a, path)
+    return None if found is None else found.identifier
+
+
+async def next_leader(a: Attempt, path: str, known: Leader | None) -> Leader | None:
+    """Returns `known` if the time is over."""
+    if not (known is None or isinstance(known, Leader)):
+        raise TypeError("Pass the previous result of next_leader(), or None.")
+    after, end, was_answered = 0, a.deadline, False
+    while True:
+        try:
+            # A revocation without a successor changes no file, so the wait is limited.
+            a.deadline = min(end, time.monotonic() + REVOCATION_SECONDS)
+            with contextlib.suppress(TimeIsOver):
+                after = await nodes.next_change(a, f"{path}/leader", after)
+            a.deadline = end
+            found, was_answered = await _current(a, path), True
+            if found != known or time.monotonic() >= end:
+                return found
+        except (SessionExpired, Unavailable):
+            if not was_answered or time.monotonic() >= end:
+                raise
+            await a.pause(RETRY_SECONDS)
+            a.renew()
+            after = 0
 
 
 class Leading(Work):

@@ -54,6 +54,7 @@ class ChubbyError(Exception):
     """The base of all errors of the cell. Its text says what happened, and what to do."""
 
     code = Code.INTERNAL
+    failed_op: int | None = None  # After multi(), this is the index of the op that was refused.
 
 
 class InvalidArgument(ChubbyError):
@@ -84,6 +85,12 @@ class GenerationMismatch(ChubbyError):
     """Somebody else has written the file meanwhile."""
 
     code = Code.GENERATION_MISMATCH
+
+
+class GuardFailed(ChubbyError):
+    """A guard of a transaction does not hold, so nothing was changed."""
+
+    code = Code.GUARD_FAILED
 
 
 class AlreadyHeld(ChubbyError):

@@ -59,6 +59,7 @@ class Grant:
         self.why_lost: str | None = None
         self.was_in_doubt = False  # The application was told that `is_held` is false.
         self.on_lost: list[Callable[[], object]] = []
+        self.on_end: list[Callable[[Grant], object]] = []  # Each runs once, when its fate is known.
         self.sleepers: set[Attempt] = set()  # They sleep while `is_held` is true.
         self.users: set[weakref.ref[object]] = set()  # The exit waits for these threads.
         self.is_exiting = False  # The next look at `is_held` tells the work to stop.
@@ -139,6 +140,7 @@ class Grant:
             self.close()
             for function in to_tell:
                 function()
+            self._report_end()
 
     def retire(self, why: str) -> None:
         """Reports a loss to the application, but keeps the lock in the cell until close()."""
@@ -147,6 +149,12 @@ class Grant:
             for function in self.on_lost.copy():
                 function()
             self.wake_sleepers()
+            self._report_end()
+
+    def _report_end(self) -> None:
+        with contextlib.suppress(IndexError):  # Another thread may take the last one.
+            while self.on_end:
+                self.on_end.pop()(self)
 
     def wake_sleepers(self) -> None:
         for a in self.sleepers.copy():
@@ -171,6 +179,8 @@ class Grant:
         self._end.acquire(blocking=False)
         self._detach()
         self.handle.close()
+        if self.why_lost is None:  # A loss is reported after the application has been told.
+            self._report_end()
 
     async def release(self, a: Attempt) -> None:
         """Gives the lock back. If the cell confirms that, the handle stays open for reuse."""
@@ -179,6 +189,9 @@ class Grant:
         except OutcomeUnknown:
             self.why_lost = "its lease or session ended before the cell confirmed the release"
             raise self.loss() from None
+        finally:
+            if self.on_end:
+                self._report_end()
 
     async def _release_or_close(self, a: Attempt) -> None:
         """Work that has ended within the lease was protected, so it needs no confirmation."""

@@ -18,6 +18,7 @@ from ._grant import Grant, wait_for_lock
 from ._handle import Handle
 from ._holds import Hold, Ledger, Nobody
 from ._native import lib
+from ._observer import Observation
 from ._session import checked, require_not_exiting
 from ._shutdown import waits
 
@@ -144,6 +145,8 @@ def closed_on_failure(handle: Handle) -> Iterator[None]:
 class Holder(Waiter):
     """Threads or tasks may share one object. Its ledger knows which hold each of them means."""
 
+    _client: Any
+
     def __init__(self, source: Source, on_lost: Callable[[Any], object] | None,
                  timeout: Seconds | None, caller: Callable[[], object]) -> None:
         super().__init__(source.path)
@@ -230,6 +233,8 @@ class Holder(Waiter):
         The present task may acquire for another one, as under wait_for().
         """
         grant = hold = None
+        observer = self._client._whole_client._observer
+        observation = None if observer is None else Observation(observer, self.path)
         try:
             self._attempts.add(a)
             waits.add(a)
@@ -239,6 +244,8 @@ class Holder(Waiter):
             if self._ledger.root.own(caller) or key in a.session.held:
                 await self._refuse_own(a, caller, key)
             grant = await again_if_deleted(a, self._source.obtain)
+            if observation is not None:
+                observation.acquired(grant)
             hold = Hold(grant, asker, self._job())
             if self._on_lost is not None:
                 grant.on_lost.append(functools.partial(self._tell, a, hold, self._on_lost))
@@ -246,13 +253,17 @@ class Holder(Waiter):
             grant.begin(key if asker is caller else self._key_of(asker))
             return then(hold)
         except TimeIsOver:
+            if observation is not None:
+                observation.failed(None)
             return None
-        except BaseException:  # After Ctrl-C, nobody would know that the lock is held.
+        except BaseException as error:  # After Ctrl-C, nobody would know that the lock is held.
             if hold is not None:
                 self._ledger.leave(hold)
                 hold.abandon(leaves_work=False)
             elif grant is not None:
                 grant.close()
+            elif observation is not None:
+                observation.failed(error)
             raise
         finally:
             waits.discard(a)

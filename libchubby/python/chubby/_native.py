@@ -11,10 +11,11 @@ from ._library import open_library
 
 # Every name in capitals with a number is that of chubby.h, without CHUBBY_.
 READ, WRITE, CREATE, EXCLUSIVE, DIRECTORY, EPHEMERAL = 1, 2, 8, 16, 32, 64
-FILE, ZNODE = 1, 3
+FILE, DIR, ZNODE = 1, 2, 3
 FREE, SHARED, EXCLUSIVE_MODE = 0, 1, 2
 SESSION_JEOPARDY, SESSION_SAFE, SESSION_EXPIRED_EVENT = 1, 2, 3
-EVENT_LOCK_LOST, WATCH_LOST = 10, 1024
+EVENT_LOST, EVENT_LOCK_LOST, WATCH_LOST = 9, 10, 1024
+GUARD_ABSENT, GUARD_GENERATION = 2, 3
 GUARD_EXISTS, GUARD_HOLDER, GUARD_TOKEN, OP_CREATE, OP_WRITE, OP_DELETE = 1, 4, 5, 6, 7, 8
 QUEUE_MAX_PAUSE_MS, QUEUE_PAUSE_DEFAULT = 604800000, -1
 EVENT_NODE_DELETED, WATCH_BELOW = 12, 1
@@ -22,6 +23,7 @@ REFUSE_DEADLOCK, PROBE = 1, 2
 SEMAPHORE_MAX_SLOTS, BARRIER_MAX_COUNT = 256, 1000
 SHARDS_MAX_COUNT, SHARD_HELD, SHARD_LOST = 1024, 0, 2
 OWNER_MAX_BYTES, ADDRESS_MAX_BYTES, RECIPE_PATH_MAX_BYTES = 256, 1024, 900
+NAME_MAX_BYTES, MEMBER_VALUE_MAX_BYTES = 255, 16384
 CLAIM_ID_MAX_BYTES, CLAIM_LIFE_MIN_MS, CLAIM_LIFE_MAX_MS = 128, 1000, 604800000
 
 pointer = c.c_void_p
@@ -123,6 +125,8 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "close_start": (None, pointer),
     "read_start": (enum, pointer, text, *START),
     "read_finish": (enum, pointer, to(Contents), to(Stat), ERROR),
+    "get_start": (enum, pointer, *START),
+    "get_finish": (enum, pointer, to(Contents), to(Stat), ERROR),
     "contents_free": (None, to(Contents)),
     "stat_start": (enum, pointer, *START),
     "stat_finish": (enum, pointer, to(Stat), ERROR),
@@ -220,6 +224,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "shard_wait": (enum, to(Shard), i64),
     "shard_on_stop": (None, to(Shard), ShardCallback, pointer),
     "shard_fail": (None, to(Shard)),
+    "key_name": (text, pointer, size, text),
     "shard_of": (enum, pointer, size, u32, to(u32), ERROR),
 }
 

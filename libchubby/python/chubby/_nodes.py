@@ -126,6 +126,20 @@ async def exists(a: Attempt, path: str) -> Stat | None:
 async def get(a: Attempt, path: str) -> tuple[bytes, Stat]:
     contents, result = n.Contents(), n.Stat()
     await a.ask("read", (n.encode(path),), contents, result)
+    return _file_of(contents, result)
+
+
+async def get_open(a: Attempt, handle: Handle) -> tuple[bytes, Stat]:
+    contents, result = n.Contents(), n.Stat()
+    try:
+        await handle.ask(a, "get", (), contents, result)
+    except ChubbyError as error:
+        _raise_as_missing(error, handle.path)
+        raise
+    return _file_of(contents, result)
+
+
+def _file_of(contents: n.Contents, result: n.Stat) -> tuple[bytes, Stat]:
     data = ctypes.string_at(contents.data, contents.size_bytes)
     lib.chubby_contents_free(contents)
     return data, _stat_of(result)
@@ -224,13 +238,22 @@ async def next_change(a: Attempt, path: str, after: int) -> int:
 
     With 0 it returns the present revision at once.
     """
+    return (await next_changes(a, path, after))[0]
+
+
+async def next_changes(a: Attempt, path: str, after: int) -> tuple[int, set[str]]:
+    """Also returns the children that have changed. The name "" stands for anything else."""
     while True:
         changes = n.Changes()
         await a.ask("changes", (n.encode(path), 0, after), changes, waits=after != 0)
-        count, revision = changes.count, int(changes.revision)
+        names = {"" if event[0].kind == n.EVENT_LOST else n.decode(event[0].name)
+                 for event in changes.events[:changes.count]}
+        revision = int(changes.revision)
         lib.chubby_changes_free(changes)
-        if count or after == 0:
-            return revision
+        if after == 0:
+            return max(revision, 1), {""}
+        if names:
+            return revision, names
         after = revision
 
 
@@ -253,11 +276,17 @@ async def contenders(a: Attempt, path: str) -> list[tuple[str, bool]]:
     return found
 
 
-async def check_sequencer(a: Attempt, sequencer: str) -> bool:
+async def token_of(a: Attempt, sequencer: str) -> int | None:
+    """Returns None if the sequencer's grant is over."""
+    token = n.u64()
     try:
-        await a.ask("check_sequencer", (n.encode(sequencer),), None)
+        await a.ask("check_sequencer", (n.encode(sequencer),), token)
     except ChubbyError as error:
         if error.code is Code.SEQUENCER_INVALID:
-            return False
+            return None
         raise
-    return True
+    return token.value
+
+
+async def check_sequencer(a: Attempt, sequencer: str) -> bool:
+    return await token_of(a, sequencer) is not None

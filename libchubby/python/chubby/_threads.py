@@ -12,16 +12,19 @@ from . import _callbacks as callbacks
 from . import _cells as cells
 from . import _deferred as deferred
 from . import _forks as forks
+from . import _members, _multi, _registration
 from . import _claims, _guarded, _shards, _shutdown, _system, _watch_threads
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._blocking import BlockingAttempt, current_job, current_thread, run
 from ._claims import Claim
 from ._client import BaseClient
+from ._election import Leader
 from ._ephemeral import EphemeralSource
 from ._grant import LOCK_DELAY
 from ._holder import Holder, Source, Waiter
 from ._holds import Nobody, calling_generator
+from ._multi import Op
 from ._nodes import Stat
 from ._session import State
 
@@ -166,6 +169,16 @@ class Election(_Recipe):
     def leader(self) -> str | None:
         """Returns the identifier of the leader, or None if nobody leads."""
         return run(_election.leader(self._attempt(), self.path))
+
+    def next_leader(self, known: Leader | None = None,
+                    timeout: Seconds | None = None) -> Leader | None:
+        """Waits until the leader is not `known`. None means that nobody leads.
+
+        Pass each result to the next call. After the timeout, it returns `known`.
+        """
+        a = self._attempt(timeout)
+        with self._client._until_closed(a):
+            return run(self._waiting(a, _election.next_leader, self.path, known))
 
     def contenders(self) -> list[str]:
         """Returns the identifiers of the leader, and of the other candidates in their order."""
@@ -366,22 +379,39 @@ class Shards(_shards.BaseShards):
 
 
 class Watch(_Recipe):
-    """A decorator, from Client.data_watch() or Client.children_watch().
+    """A decorator, from Client.data_watch(), children_watch() or members_watch().
 
     It calls the function with the present state, and a thread calls it with each newer one. This
     ends when the function returns False, with cancel(), or when the client is closed.
     """
 
-    def __init__(self, client: Client, path: Path, look: _watches.Look,
+    def __init__(self, client: Client, path: Path, new_follower: _watches.NewFollower,
                  after_fork: bool | None) -> None:
         super().__init__(client, path)
-        self._look, self._after_fork = look, after_fork
+        self._new_follower, self._after_fork = new_follower, after_fork
 
     def __call__(self, func: Function) -> Function:
         arguments.require_plain("The function of a watch", func)
-        _watch_threads.Following(self, self._client, self._look, func).begin(self._attempt(),
-                                                                             self._after_fork)
+        following = _watch_threads.Following(self, self._client, self._new_follower, func)
+        following.begin(self._attempt(), self._after_fork)
         return func
+
+
+class Registration(_registration.BaseRegistration):
+    """A published member of a service, from Client.register(). `with` closes it."""
+
+    def _start(self) -> None:
+        hub = _green.hub()
+        if hub is None:
+            _system.start("chubby-register", lambda: run(self._keep()))
+        else:
+            hub.spawn(lambda: run(self._keep()))
+
+    def __enter__(self) -> Registration:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
 
 class Client(BaseClient):
@@ -520,11 +550,37 @@ class Client(BaseClient):
         With after_fork=True the watch also runs in each forked child. Otherwise it stays in the
         parent, and a fork logs a warning unless after_fork is False.
         """
-        return Watch(self, path, _watches.look_at_data, after_fork)
+        return Watch(self, path, _watches.of_data, after_fork)
 
     def children_watch(self, path: Path, *, after_fork: bool | None = None) -> Watch:
         """Decorates func(names). The list is empty while there is no such directory."""
-        return Watch(self, path, _watches.look_at_children, after_fork)
+        return Watch(self, path, _watches.of_children, after_fork)
+
+    def register(self, path: Path, value: str, *, name: str = "",
+                 timeout: Seconds | None = None) -> Registration:
+        """Publishes a member in the directory `path`, and again after a lost session.
+
+        The default name is key_name(value). Registrations with the same name and value share one
+        entry. If the name has another value, this waits, and raises Exists after the timeout.
+        """
+        registration = Registration(self, path, value, name)
+        run(registration._begin(registration._client._attempt(timeout), registration._start))
+        return registration
+
+    def members(self, path: Path) -> dict[str, str]:
+        """Returns the value of each member by its name. A missing directory has no members."""
+        return run(_members.members(*self._attempt_at(path)))
+
+    def members_watch(self, path: Path, *, after_fork: bool | None = None) -> Watch:
+        """Decorates func(members). It is not called during an outage, so keep the last result."""
+        return Watch(self, path, _members.MembersFollower, after_fork)
+
+    def multi(self, *ops: Op) -> int:
+        """Applies all changes atomically if all guards hold, and returns the files' new version.
+
+        The guards must come first. Otherwise nothing changes, and the error has `failed_op`.
+        """
+        return run(_multi.multi(self, ops))
 
     def get(self, path: Path) -> tuple[bytes, Stat]:
         return run(_nodes.get(*self._attempt_at(path)))

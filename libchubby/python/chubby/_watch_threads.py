@@ -13,7 +13,7 @@ from ._blocking import BlockingAttempt, run
 from ._callbacks import call_plain, log
 from ._client import BaseClient
 from ._holder import Waiter
-from ._watches import Follower, Look
+from ._watches import Follower, NewFollower
 
 _to_restart: dict[Following, Attempt] = {}
 _to_warn: dict[Following, Attempt] = {}
@@ -22,9 +22,10 @@ _to_warn: dict[Following, Attempt] = {}
 class Following:
     """One function that a watch has decorated."""
 
-    def __init__(self, watch: Waiter, client: BaseClient, look: Look,
+    def __init__(self, watch: Waiter, client: BaseClient, new_follower: NewFollower,
                  function: Callable[..., object]) -> None:
-        self.watch, self._client, self._look, self._function = watch, client, look, function
+        self.watch, self._client, self._function = watch, client, function
+        self._new_follower = new_follower
 
     async def _tell(self, *arguments: object) -> object:
         return call_plain(self._function, *arguments)
@@ -45,7 +46,7 @@ class Following:
 
     def begin(self, a: Attempt, after_fork: bool | None) -> None:
         """Tells the present state on the calling thread, and later ones in the background."""
-        follower = Follower(a, self.watch.path, self._look)
+        follower = self._new_follower(a, self.watch.path)
         forks.hook_into_uwsgi()
         is_for_workers = after_fork is not False and forks.is_uwsgi_master()
         with self._register(a, is_for_workers or after_fork) as stack:
@@ -63,7 +64,7 @@ class Following:
     def restart(self) -> None:
         """Takes a bare thread, since the child may yet patch `threading`, or replace its hub."""
         a = BlockingAttempt(self._client._connected, None)
-        follow = functools.partial(self._follow, Follower(a, self.watch.path, self._look),
+        follow = functools.partial(self._follow, self._new_follower(a, self.watch.path),
                                    self._register(a, True))
         _system.start("chubby-watch", follow, bare=True)
 

@@ -1,6 +1,8 @@
 """Watches that give the present state of a node, and then each newer one."""
 from __future__ import annotations
 
+import abc
+import functools
 from typing import Awaitable, Callable, Tuple
 
 from . import _nodes as nodes
@@ -30,22 +32,16 @@ async def look_at_children(a: Attempt, path: str) -> tuple[object, tuple[object,
     return tuple(names), (names,)
 
 
-class Follower:
+class Follower(abc.ABC):
     """Follows the changes of a path, in as many sessions as it takes."""
 
-    def __init__(self, a: Attempt, path: str, look: Look) -> None:
-        self._attempt, self._path, self._look = a, path, look
+    def __init__(self, a: Attempt, path: str) -> None:
+        self._attempt, self._path = a, path
         self._after = 0
-        self._known: object = self  # No state is equal to this.
 
+    @abc.abstractmethod
     async def next(self) -> tuple[object, ...]:
         """Waits for a state that is not known yet. The first one comes at once."""
-        while True:
-            self._after = await nodes.next_change(self._attempt, self._path, self._after)
-            state, arguments = await self._look(self._attempt, self._path)
-            if state != self._known:
-                self._known = state
-                return arguments
 
     async def follow(self, tell: Callable[..., Awaitable[object]]) -> None:
         """Tells each state, until tell() returns False or the watch is cancelled."""
@@ -74,3 +70,25 @@ class Follower:
             await self._attempt.pause(RETRY_SECONDS)
             self._attempt.renew()
             self._after = 0
+
+
+class _Looker(Follower):
+    """Reads the whole state after each change."""
+
+    def __init__(self, look: Look, a: Attempt, path: str) -> None:
+        super().__init__(a, path)
+        self._look = look
+        self._known: object = self  # No state is equal to this.
+
+    async def next(self) -> tuple[object, ...]:
+        while True:
+            self._after = await nodes.next_change(self._attempt, self._path, self._after)
+            state, arguments = await self._look(self._attempt, self._path)
+            if state != self._known:
+                self._known = state
+                return arguments
+
+
+NewFollower = Callable[[Attempt, str], Follower]
+of_data: NewFollower = functools.partial(_Looker, look_at_data)
+of_children: NewFollower = functools.partial(_Looker, look_at_children)

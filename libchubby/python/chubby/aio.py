@@ -20,20 +20,23 @@ from . import _arguments as arguments
 from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
 from . import _cells as cells
 from . import _deferred as deferred
+from . import _members, _multi, _registration
 from . import _claims, _guarded, _shards, _shutdown
 from ._arguments import Path, Seconds
 from ._claims import Claim
 from ._client import BaseClient
+from ._election import Leader
 from ._ephemeral import EphemeralSource
 from ._grant import LOCK_DELAY, Grant
 from ._holder import Holder, Source, Waiter
 from ._holds import Hold, calling_generator
 from ._looping import LoopAttempt
+from ._multi import Op
 from ._nodes import Stat
 from ._session import State
 
 __all__ = ["Barrier", "Client", "Counter", "DoubleBarrier", "Election", "Job", "Lock", "Queue",
-           "Semaphore", "Shard", "Shards", "Term", "Watch"]
+           "Registration", "Semaphore", "Shard", "Shards", "Term", "Watch"]
 
 T = TypeVar("T")
 Self = TypeVar("Self", bound="_Held")
@@ -249,6 +252,16 @@ class Election(_Recipe):
         """Returns the identifier of the leader, or None if nobody leads."""
         return await _election.leader(self._attempt(), self.path)
 
+    async def next_leader(self, known: Leader | None = None,
+                          timeout: Seconds | None = None) -> Leader | None:
+        """Waits until the leader is not `known`. None means that nobody leads.
+
+        Pass each result to the next call. After the timeout, it returns `known`.
+        """
+        a = self._attempt(timeout)
+        with self._client._until_closed(a):
+            return await self._waiting(a, _election.next_leader, self.path, known)
+
     async def contenders(self) -> list[str]:
         """Returns the identifiers of the leader, and of the other candidates in their order."""
         return [owner for owner, _ in await _nodes.contenders(self._attempt(), self.path)]
@@ -445,9 +458,9 @@ class Watch(_Recipe):
     function returns False, with cancel(), or when the client is closed.
     """
 
-    def __init__(self, client: Client, path: Path, look: _watches.Look) -> None:
+    def __init__(self, client: Client, path: Path, new_follower: _watches.NewFollower) -> None:
         super().__init__(client, path)
-        self._look = look
+        self._new_follower = new_follower
 
     def __call__(self, func: Function) -> Function:
         async def tell(*state: object) -> object:
@@ -456,11 +469,22 @@ class Watch(_Recipe):
 
         arguments.require_no_generator("The function of a watch", func)
         a, stack = self._attempt(), contextlib.ExitStack()
+        follower = self._new_follower(a, self.path)
         stack.enter_context(self._cancellable(a))
         stack.enter_context(self._client._until_closed(a))
-        task = _spawn(_watches.Follower(a, self.path, self._look).follow(tell))
+        task = _spawn(follower.follow(tell))
         task.add_done_callback(lambda _: stack.close())
         return func
+
+
+class Registration(_registration.BaseRegistration, _NeedsAsyncWith):
+    """A published member of a service, from Client.register(). `async with` closes it."""
+
+    async def __aenter__(self) -> Registration:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
 
 
 class Client(BaseClient, _NeedsAsyncWith):
@@ -548,10 +572,26 @@ class Client(BaseClient, _NeedsAsyncWith):
         return Shards(self, path, count, name, address, lock_delay)
 
     def data_watch(self, path: Path) -> Watch:
-        return Watch(self, path, _watches.look_at_data)
+        return Watch(self, path, _watches.of_data)
 
     def children_watch(self, path: Path) -> Watch:
-        return Watch(self, path, _watches.look_at_children)
+        return Watch(self, path, _watches.of_children)
+
+    async def register(self, path: Path, value: str, *, name: str = "",
+                       timeout: Seconds | None = None) -> Registration:
+        registration = Registration(self, path, value, name)
+        await registration._begin(registration._client._attempt(timeout),
+                                  lambda: _spawn(registration._keep()))
+        return registration
+
+    async def members(self, path: Path) -> dict[str, str]:
+        return await _members.members(*self._attempt_at(path))
+
+    def members_watch(self, path: Path) -> Watch:
+        return Watch(self, path, _members.MembersFollower)
+
+    async def multi(self, *ops: Op) -> int:
+        return await _multi.multi(self, ops)
 
     async def get(self, path: Path) -> tuple[bytes, Stat]:
         return await _nodes.get(*self._attempt_at(path))

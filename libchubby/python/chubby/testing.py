@@ -2,6 +2,8 @@
 
     with chubby.testing.Cell() as cell, cell.client().lock("/ls/local/job"):
         ...
+
+TestLock and AsyncTestLock need no cell, and a test can trigger their loss.
 """
 from __future__ import annotations
 
@@ -18,9 +20,10 @@ from pathlib import Path
 from typing import Any
 
 from ._errors import Unavailable
+from ._test_lock import AsyncTestLock, TestLock
 from ._threads import Client
 
-__all__ = ["Cell"]
+__all__ = ["AsyncTestLock", "Cell", "TestLock"]
 
 _START_S = 120
 _EXPORTED = re.compile(r"(?m)^export (CHUBBY_\w+)='?(.*?)'?$")
