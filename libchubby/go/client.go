@@ -1,14 +1,15 @@
 // Package chubby is a client for chubby, a distributed lock service.
 //
-// A [Client] takes locks, elects leaders, divides shards, and reads, writes and watches small
-// files. It follows the master through failovers, and makes a new session when it needs one.
+// A [Client] takes locks and semaphores, elects leaders, divides shards, registers and discovers
+// services, and reads, writes and watches small files. It follows the master through failovers, and
+// makes a new session when it needs one.
 //
 // A process can lose a lock at any moment, for example while it is paused. So each [Lock] has a
 // context that ends before the cell can give the lock to another, and a token by which the storage
 // refuses an older holder: see [Lock.TransactContext].
 //
-// Paths begin with /ls/CELL, and /ls/local is the default cell. The package has no cache, and none
-// of the recipes semaphore, queue and barrier.
+// Paths begin with /ls/CELL, and /ls/local is the default cell. The package has no cache, queues
+// or barriers.
 package chubby
 
 import (

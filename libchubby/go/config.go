@@ -50,6 +50,11 @@ type Config struct {
 
 	// Logger is told of lost locks, lost masters and new sessions. The default is [slog.Default].
 	Logger *slog.Logger
+
+	// Observer is told when a wait or a hold of a lock, a semaphore or an election ends. It gets
+	// the values of the caller's context. It may run on several goroutines at once, should return
+	// quickly, and must not call [Client.Close].
+	Observer func(ctx context.Context, event LockEvent)
 }
 
 const (

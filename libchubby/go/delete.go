@@ -3,6 +3,7 @@ package chubby
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,9 @@ import (
 // To clean up after a lock, use [Ephemeral] or [Client.DeleteIfUnused] instead.
 func (c *Client) Delete(ctx context.Context, path string) error {
 	_, err := perform(ctx, c, path, true,
-		func(s *session) (any, error) { return nil, s.delete(ctx, path) }, nil)
+		func(s *session) (int64, error) {
+			return s.multiDeleting(ctx, &pb.MultiOp{Kind: pb.MultiOp_DELETE, Path: path})
+		}, nil)
 	return about("delete", path, unanswered(err))
 }
 
@@ -37,14 +40,21 @@ func (s *session) isDeleting(path string) bool {
 	return len(s.deleting) > 0 && s.deleting[withinCell(path)] > 0
 }
 
-func (s *session) delete(ctx context.Context, path string) error {
+// multiDeleting is multi for ops that may delete nodes whose locks this session holds or awaits.
+func (s *session) multiDeleting(ctx context.Context, ops ...*pb.MultiOp) (int64, error) {
 	why := errors.New("this client deletes the lock's node; use Ephemeral or DeleteIfUnused " +
 		"to clean up after locks")
 	var own *Lock // Its loss has ended ctx.
+	var paths []string
 	s.mu.Lock()
-	s.deleting[withinCell(path)]++
+	for _, op := range ops {
+		if op.Kind == pb.MultiOp_DELETE {
+			paths = append(paths, op.Path)
+			s.deleting[withinCell(op.Path)]++
+		}
+	}
 	for _, l := range s.locks {
-		if l.given && l.isAt(path) && s.checkLease() {
+		if l.given && slices.ContainsFunc(paths, l.isAt) && s.checkLease() {
 			l.lose(why)
 			select {
 			case <-ctx.Done():
@@ -70,13 +80,15 @@ func (s *session) delete(ctx context.Context, path string) error {
 		ctx, cancel = context.WithDeadline(ctx, end)
 		defer cancel()
 	}
-	_, err := s.multi(ctx, &pb.MultiOp{Kind: pb.MultiOp_DELETE, Path: path})
-	if errors.Is(err, ErrOutcomeUnknown) {
-		s.client.spawn(func() { s.settleDelete(path, err) })
-	} else {
-		s.settleDelete(path, err)
+	revision, err := s.multi(ctx, ops...)
+	for _, path := range paths {
+		if errors.Is(err, ErrOutcomeUnknown) {
+			s.client.spawn(func() { s.settleDelete(path, err) })
+		} else {
+			s.settleDelete(path, err)
+		}
 	}
-	return err
+	return revision, err
 }
 
 // settleDelete lets the path be locked again. Unless the delete was refused, the attempts that

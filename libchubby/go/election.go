@@ -46,21 +46,26 @@ func (c *Client) Campaign(ctx context.Context, path, address string, opts ...Opt
 		o.owner = strings.ToValidUTF8(address[:min(len(address), maxOwner)], "")
 	}
 	o.queued = new(atomic.Bool)
-	l, err := perform(ctx, c, path, false, func(s *session) (*Lock, error) {
-		for {
-			l, err := s.lock(ctx, path, o)
-			if err != nil {
-				return nil, err
-			}
-			if err = l.announce(ctx, address); err == nil && l.Held() {
-				return l, nil
-			}
-			if l.abandon(); err != nil && !isAny(err, ErrLockLost, errStale) {
-				return nil, err
-			}
+	return c.observe(ctx, path, func() (*Lock, error) {
+		l, err := perform(ctx, c, path, false,
+			func(s *session) (*Lock, error) { return s.campaign(ctx, path, address, o) }, (*Lock).abandon)
+		return l, about("campaign", path, o.explain(err))
+	})
+}
+
+func (s *session) campaign(ctx context.Context, path, address string, o options) (*Lock, error) {
+	for {
+		l, err := s.lock(ctx, path, o)
+		if err != nil {
+			return nil, err
 		}
-	}, (*Lock).abandon)
-	return l, about("campaign", path, o.explain(err))
+		if err = l.announce(ctx, address); err == nil && l.Held() {
+			return l, nil
+		}
+		if l.abandon(); err != nil && !isAny(err, ErrLockLost, ErrGuardFailed, errStale) {
+			return nil, err
+		}
+	}
 }
 
 // announce makes the leader's file. Nobody writes it, and only the holder deletes it, so a deposed

@@ -28,6 +28,7 @@ var (
 	ErrIsDirectory    = errors.New("the node is a directory")
 	ErrWrongKind      = errors.New("not possible on this kind of node")
 	ErrGeneration     = errors.New("the file has another generation")
+	ErrGuardFailed    = errors.New("a guard of the transaction does not hold")
 	ErrOutcomeUnknown = errors.New("the change may or may not have taken effect")
 	ErrBusy           = errors.New("the lock is taken")
 	ErrDeadlock       = errors.New("the wait would be a deadlock")
@@ -80,7 +81,7 @@ var kinds = map[pb.Code]error{
 	pb.Code_UNAUTHENTICATED:     ErrCertificate,
 	pb.Code_DEADLINE_EXCEEDED:   errNotYet,
 	pb.Code_LOCK_LOST:           ErrLockLost,
-	pb.Code_GUARD_FAILED:        ErrLockLost, // The only guard that is sent is that of a holder.
+	pb.Code_GUARD_FAILED:        ErrGuardFailed,
 	pb.Code_OUTCOME_UNKNOWN:     ErrOutcomeUnknown,
 	pb.Code_UNIMPLEMENTED:       ErrUnsupported,
 	pb.Code_DEADLOCK:            ErrDeadlock,

@@ -94,7 +94,7 @@ func (c *Client) WriteIf(ctx context.Context, path string, data []byte, generati
 
 func (c *Client) write(ctx context.Context, path string, data []byte,
 	send func(*session, []byte) (int64, error)) (int64, error) {
-	if len(data) > 256<<10 {
+	if len(data) > maxFile {
 		return 0, about("write", path, fail(ErrLimit,
 			"a file has at most 256 KiB, not %d bytes: keep the data elsewhere", len(data)))
 	}
@@ -228,18 +228,23 @@ func follow[T any](ctx context.Context, c *Client, path string, read func(*sessi
 // awaitChange returns the next revision to wait after: when path may have changed, or after half a
 // minute. With after 0 it returns at once; read only then, so that no change is missed.
 func (s *session) awaitChange(ctx context.Context, path string, after uint64) (uint64, error) {
-	defer s.watches.Add(-1)
-	if s.watches.Add(1) > maxWatches {
-		return 0, fail(ErrLimit, "a client may have %d watches in a cell: watch a directory, or "+
-			"use another client", maxWatches)
-	}
-	how, waitMs := insistent|calm|held, uint32(30000)
-	if after == 0 {
-		how, waitMs = look, 1
+	feed, err := s.awaitEvents(ctx, path, after)
+	return max(feed.GetRevision(), 1), err
+}
+
+func (s *session) awaitEvents(ctx context.Context, path string, after uint64) (*pb.WatchReply, error) {
+	how, waitMs := look, uint32(1)
+	if after != 0 {
+		how, waitMs = insistent|calm|held, 30000
+		defer s.watches.Add(-1)
+		if s.watches.Add(1) > maxWatches {
+			return nil, fail(ErrLimit, "a client may have %d watches in a cell: watch a directory, "+
+				"or use another client", maxWatches)
+		}
 	}
 	a, err := s.call(ctx, how, func(h *pb.Header) *pb.ClientEnvelope {
 		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Watch{
 			Watch: &pb.WatchRequest{Header: h, Path: path, After: after, WaitMs: waitMs}}}
 	})
-	return max(a.GetWatch().GetRevision(), 1), err
+	return a.GetWatch(), err
 }

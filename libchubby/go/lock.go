@@ -108,6 +108,8 @@ type Lock struct {
 	sequencer string
 	cleanup   *cleanup
 
+	afterRelease func() // gives back what a semaphore keeps beside its slot; may be nil
+
 	// The session's mutex guards these.
 	given     bool           // the grant counts
 	news      chan waitEnded // nil once it does
@@ -151,13 +153,17 @@ func (c *Client) TryLockFor(ctx context.Context, path string, wait time.Duration
 		append([]Option{func(o *options) { o.giveUp = waiting.Done() }}, opts...))
 }
 
-func (c *Client) lock(ctx context.Context, path string, try bool, opts []Option) (l *Lock, err error) {
+func (c *Client) lock(ctx context.Context, path string, try bool, opts []Option) (*Lock, error) {
 	o, err := gather(opts)
-	if o.try, o.reuse, o.queued = try, true, new(atomic.Bool); err == nil {
-		l, err = perform(ctx, c, path, false,
-			func(s *session) (*Lock, error) { return s.lock(ctx, path, o) }, (*Lock).abandon)
+	if err != nil {
+		return nil, about("lock", path, err)
 	}
-	return l, about("lock", path, o.explain(err))
+	o.try, o.reuse, o.queued = try, true, new(atomic.Bool)
+	return c.observe(ctx, path, func() (*Lock, error) {
+		l, err := perform(ctx, c, path, false,
+			func(s *session) (*Lock, error) { return s.lock(ctx, path, o) }, (*Lock).abandon)
+		return l, about("lock", path, o.explain(err))
+	})
 }
 
 // Path returns the path under which the lock was taken.
@@ -185,11 +191,24 @@ func cellOfSequencer(sequencer string) string {
 // Context returns a context that ends when the lock may be lost, before the end of its lease lets
 // the cell give it to another. Then [context.Cause] is [ErrLockLost], with the reason. After Unlock
 // it is [ErrUnlocked]. An operator who revokes a lock does not wait for its holder.
+//
+// It has the values of the context under which the lock was acquired, such as a trace span.
 func (l *Lock) Context() context.Context { return lockContext{l.ctx, l.session} }
 
 // Held tells whether the lock is still held. It looks at the clock, so it is right even directly
 // after a pause of the process.
 func (l *Lock) Held() bool { return l.Context().Err() == nil }
+
+// valuesOf passes on the application's values, but not those that describe one call of this package.
+type valuesOf struct{ context.Context }
+
+func (c valuesOf) Value(key any) any {
+	switch key.(type) {
+	case cleanupKey, guardKey:
+		return nil
+	}
+	return c.Context.Value(key)
+}
 
 // A lockContext looks at the clock in Err, since its timer may not be the first to run.
 type lockContext struct {
@@ -252,6 +271,9 @@ func (l *Lock) release() <-chan struct{} {
 		if !wasHeld || !s.releaseAndKeep(l.path, l.handle) {
 			s.closeHandle(l.handle.bytes)
 		}
+		if l.afterRelease != nil {
+			l.afterRelease()
+		}
 		close(l.released)
 	}) {
 		close(l.released) // Close ends the session.
@@ -292,7 +314,7 @@ func (s *session) lock(ctx context.Context, path string, o options) (*Lock, erro
 		}
 		l := &Lock{session: s, path: path, handle: h, ephemeral: o.ephemeral,
 			news: make(chan waitEnded, 1), cleanup: cleanupOf(ctx)}
-		l.ctx, l.cancel = context.WithCancelCause(context.Background())
+		l.ctx, l.cancel = context.WithCancelCause(valuesOf{context.WithoutCancel(ctx)})
 		s.mu.Lock()
 		s.locks[l.handle.number] = l
 		s.mu.Unlock()

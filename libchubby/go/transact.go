@@ -73,9 +73,12 @@ func (l *Lock) TransactContext(ctx context.Context, db *sql.DB, dialect Dialect,
 
 // Transact is [Lock.TransactContext] without a context for work, and without an idle timeout. In
 // MariaDB, it checks whether a statement has ended the transaction only if work fails.
+//
+// It also works with a driver that supports only Exec, such as a mock in a unit test. That driver
+// sees the statement of [Lock.Fence], followed by those of work.
 func (l *Lock) Transact(ctx context.Context, db *sql.DB, dialect Dialect,
 	work func(tx *sql.Tx) error) error {
-	t := &sqlTransaction{lock: l, db: db, dialect: dialect}
+	t := &sqlTransaction{lock: l, db: db, dialect: dialect, acceptsExecOnly: true}
 	return l.transact(ctx, t, []TxOption{IdleTimeout(0)},
 		func(ctx context.Context) error { return t.explain(ctx, work(t.tx)) })
 }
@@ -155,6 +158,19 @@ func refusesCommit(err error) bool {
 		func(text string) bool { return strings.Contains(err.Error(), text) })
 }
 
+// A queryRefusal is a failure of a transaction's first query that does not come from a database.
+type queryRefusal struct{ error }
+
+func (r *queryRefusal) Unwrap() error { return r.error }
+
+// ofFirstQuery marks the error as a queryRefusal unless it has an SQLSTATE.
+func ofFirstQuery(err error) error {
+	if err != nil && sqlState(err) == "" {
+		return &queryRefusal{err}
+	}
+	return err
+}
+
 // An sqlTransaction is a transaction of database/sql.
 type sqlTransaction struct {
 	lock    *Lock
@@ -162,6 +178,8 @@ type sqlTransaction struct {
 	dialect Dialect
 	tx      *sql.Tx
 	maria   *mariaSession
+
+	acceptsExecOnly bool
 
 	rollback func() error // A second caller waits for the first.
 	spare    func() bool  // prevents the disconnect, or reports that it has begun
@@ -189,7 +207,13 @@ func (t *sqlTransaction) begin(ctx context.Context, o txOptions) (err error) {
 	default:
 		return t.lock.Fence(ctx, t.tx, t.dialect)
 	}
-	if err != nil {
+	if refused := new(queryRefusal); t.acceptsExecOnly && errors.As(err, &refused) {
+		// The fence alone rejects former holders. If the connection is broken, it fails too.
+		if fenced := t.lock.Fence(ctx, t.tx, t.dialect); fenced != nil {
+			return fmt.Errorf("%w (after: %w)", fenced, refused.error)
+		}
+		return nil
+	} else if err != nil {
 		return err
 	}
 	// A rollback waits for the running statement, and some drivers never cancel that on the server.

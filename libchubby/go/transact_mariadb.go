@@ -79,7 +79,9 @@ func (m *mariaSession) fence(ctx context.Context, l *Lock, o txOptions,
 		"SELECT IF(GET_LOCK(%s, 0) AND GET_LOCK(%s, @@innodb_lock_wait_timeout) AND GET_LOCK(%s, 0), "+
 			"IF(GET_LOCK(%s, 0), NULL, IFNULL(IS_USED_LOCK(%[4]s), 0)), 0)",
 		own, queue, token, fence)).Scan(&rival)
-	if sqlState(err) != "42000" { // A server may not support named locks.
+	if err != nil && sqlState(err) == "" { // No server has answered, so there is nothing to undo.
+		return "", l.fenceError(ofFirstQuery(err), false)
+	} else if sqlState(err) != "42000" { // A server may not support named locks.
 		m.undo = append(m.undo, fmt.Sprintf(
 			"DO RELEASE_LOCK(%s), RELEASE_LOCK(%s), RELEASE_LOCK(%s), RELEASE_LOCK(%s)",
 			fence, token, queue, own))

@@ -56,8 +56,8 @@ func fencePostgres[Tag any, Row PgxRow](ctx context.Context, l *Lock, o txOption
 	low := int32(binary.BigEndian.Uint32(hash[12:])>>1) &^ 1
 	var pid, began int64
 	var passed bool
-	err = query(ctx, postgresEnter, name, l.token, key, high, low,
-		(o.idle+time.Millisecond-1).Milliseconds()).Scan(&pid, &began, &passed)
+	err = ofFirstQuery(query(ctx, postgresEnter, name, l.token, key, high, low,
+		(o.idle+time.Millisecond-1).Milliseconds()).Scan(&pid, &began, &passed))
 	if err == nil && !passed {
 		if _, err = exec(ctx, fmt.Sprintf(postgresEvict, high, low, l.token, key)); err == nil {
 			_, err = exec(ctx, fenceStatements[PostgreSQL], name, l.token)

@@ -7,6 +7,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"log"
@@ -61,11 +62,15 @@ func main() {
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		words := strings.Fields(input.Text())
 		switch id := words[1]; words[0] {
-		case "lock":
+		case "lock", "slot":
 			ctx, cancel := context.WithCancel(context.Background())
 			cancels[id] = cancel
 			go func() {
-				lock, err := client.Lock(ctx, words[2], optionsOf(words)...)
+				lock, err := acquire(ctx, client, words)
+				if errors.Is(err, chubby.ErrBusy) {
+					fmt.Println(id, "busy")
+					return
+				}
 				if err != nil {
 					failed(id, err)
 					return
@@ -88,6 +93,12 @@ func main() {
 			ctx, cancel := context.WithCancel(context.Background())
 			cancels[id] = cancel
 			go obeyClaim(ctx, client, words)
+		case "key":
+			fmt.Println(id, "name", chubby.KeyName(string(must(hex.DecodeString(words[2][1:])))))
+		case "register", "members":
+			ctx, cancel := context.WithCancel(context.Background())
+			cancels[id] = cancel
+			go obeyDiscovery(ctx, client, words)
 		case "cancel":
 			cancels[id]()
 		case "held":
