@@ -11,6 +11,7 @@
 
   <modules>
     <module>client</module>
+    <module>shedlock-core</module>
     <module>shedlock</module>
     <module>spring-boot</module>
   </modules>
@@ -25,6 +26,7 @@
     <!-- The client's jar contains relocated copies of these two. -->
     <grpc.version>1.85.1</grpc.version>
     <protobuf.version>3.25.8</protobuf.version>
+    <shedlock.version>6.10.0</shedlock.version>
   </properties>
 
   <dependencies>

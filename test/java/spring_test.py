@@ -1,19 +1,25 @@
-"""One chubby-spring-boot jar works in applications of Spring Boot 3 and 4."""
+"""Our jars work with the oldest and the newest supported JDK, Spring Boot and ShedLock."""
+import contextlib
 import functools
 import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
+import tempfile
 import zipfile
 
 from lib import cases, java
 from lib import cell as cells
 from lib.cases import case
 
-BOOT_3, BOOT_4 = VERSIONS = "3.5.16", "4.2.0"
+BOOT_3, BOOT_4 = VERSIONS = "3.2.12", "4.2.0"
+SHEDLOCKS = {"6.0.2": BOOT_3, "7.12.0": BOOT_4}
+JDKS = 17, 25
 FILES = f"{cells.TOP}/test/java/spring"
 PAGE = pathlib.Path(cells.TOP, "docs/spring.md").read_text(encoding="utf-8")
+DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
 START_S = 6 * cases.HANG_S
 
 
@@ -35,8 +41,22 @@ def jars(version):
     return [java.class_path("spring-boot")[1], java.class_path()[1], *starters]
 
 
-def command(paths, *words):
-    return ["java", *java.FLAGS, "-cp", ":".join(paths), *words]
+@functools.cache
+def jvm(release):
+    """Returns the program of this JDK, from the machine or else from conda-forge."""
+    own = pathlib.Path(java.ROOM, f"jdk-{release}")
+    for home in *pathlib.Path("/usr/lib/jvm").glob("*"), own / "lib/jvm":
+        with contextlib.suppress(OSError):
+            if re.search(f'JAVA_VERSION="{release}\\b', (home / "release").read_text("utf-8")):
+                return str(home / "bin/java")
+    cases.needs("micromamba")
+    run(["micromamba", "create", "-qy", "-p", own, "--override-channels", "-c", "conda-forge",
+         f"openjdk={release}"])
+    return str(own / "lib/jvm/bin/java")
+
+
+def command(paths, *words, program="java"):
+    return [program, *java.FLAGS, "-cp", ":".join(paths), *words]
 
 
 def compile_in(directory, paths, *sources):
@@ -50,13 +70,71 @@ def contract():
     tests, *others = java.class_path("spring-boot")
     junit = [jar for jar in others if re.match("junit|opentest4j", os.path.basename(jar))]
     env = {name: value for name, value in os.environ.items() if not name.startswith("CHUBBY_")}
-    for version in VERSIONS:
+    for version, release in zip(VERSIONS, JDKS):
         said = run(command([tests, *jars(version), *junit],
                            "org.junit.platform.console.ConsoleLauncher", "execute",
                            "--fail-if-no-tests", "--disable-ansi-colors", "--scan-class-path",
-                           tests),
+                           tests, program=jvm(release)),
                    env=dict(env, CHUBBYD=cells.CHUBBYD, CHUBBY=cells.CHUBBY, CHUBBY_CELLS=""))
         print(version, *re.findall(r"\d+ tests successful", said))
+
+
+@case
+def documented_versions():
+    """the manual names the versions that this file tests"""
+    rows = dict(re.findall(r"(?m)^\| (JDK|Spring Boot|ShedLock) \| (.*) \|$", PAGE))
+    assert rows == {name: " | ".join(".".join(str(each).split(".")[:2]) for each in versions)
+                    for name, versions in
+                    (("JDK", JDKS), ("Spring Boot", VERSIONS), ("ShedLock", SHEDLOCKS))}, rows
+
+
+@case
+def shedlock_versions():
+    """Maven keeps the application's ShedLock beside our provider, and a job runs with it"""
+    for (version, boot), release in zip(SHEDLOCKS.items(), JDKS):
+        listing = pathlib.Path(java.ROOM, f"shedlock-{version}")
+        with tempfile.TemporaryDirectory() as top, java.alone():
+            shutil.copytree(f"{cells.TOP}/libchubby/java", f"{top}/libchubby/java",
+                            ignore=shutil.ignore_patterns("src", "target"))
+            shutil.copytree(f"{FILES}/shedlock", f"{top}/libchubby/java/app")
+            parent = pathlib.Path(top, "libchubby/java/pom.xml")
+            parent.write_text(parent.read_text("utf-8").replace(
+                "</modules>", "<module>app</module></modules>"), "utf-8")
+            ours = re.search("<version>(.*)</version>", parent.read_text("utf-8"))[1]
+            java.maven(top, top, f"-Down.shedlock={version}", f"-Down.chubby={ours}", "-pl", "app",
+                       "-am", f"{DEPENDENCIES}:tree", f"-DoutputFile={listing}")
+            assert f"shedlock-core:jar:{version}:" in listing.read_text("utf-8")
+            for name in "core", "spring":
+                java.maven(top, top, "-N", f"{DEPENDENCIES}:copy",
+                           f"-Dartifact=net.javacrumbs.shedlock:shedlock-{name}:{version}",
+                           f"-DoutputDirectory={listing}.d")
+        paths = [*java.class_path("shedlock")[:2], f"{listing}.d/*", *jars(boot)]
+        with cells.Cell(1) as c, subprocess.Popen(
+                command(paths, "chubby.shedlock.SpringJob", program=jvm(release)),
+                env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)), stdout=subprocess.PIPE,
+                text=True) as job:
+            has_run = any(line.strip().isdigit() for line in job.stdout)
+            job.kill()
+            assert has_run and c.chubby("ls", "/ls/local/shedlock").stdout
+
+
+@case
+def ahead_of_time():
+    """an application that Spring has processed ahead of time has the health indicator"""
+    for version in VERSIONS if cases.LONG else [BOOT_4]:
+        paths = [".", "classes", "resources", *jars(version)]
+        with cells.Cell(1) as c:
+            room = pathlib.Path(c.path("application"))
+            room.mkdir()
+            compile_in(room, paths, f"{FILES}/Processed.java")
+            run(command(paths, "org.springframework.boot.SpringApplicationAotProcessor",
+                        "shop.Processed", "sources", "resources", "classes", "shop", "app"),
+                cwd=room)
+            compile_in(room, paths, *(room / "sources").rglob("*.java"))
+            said = run(command(paths, "-Dspring.aot.enabled=true", "-Dchubby.health.timeout=60s",
+                               "shop.Processed"),
+                       cwd=room, env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)))
+            assert "AOT-processed" in said and "chubby is UP" in said, said
 
 
 @case

@@ -63,7 +63,7 @@ def built(top: str = TOP) -> str:
         with contextlib.suppress(FileNotFoundError):
             os.remove(stamp)
         maven(top, output, "-Prelocate-tests", "-DskipTests", "package",
-              "dependency:build-classpath",
+              "dependency:build-classpath", "-DexcludeTypes=pom",
               "-Dmdep.outputFile=${project.build.directory}/classpath")
         with open(stamp, "w", encoding="utf-8") as f:
             f.write(wanted)

@@ -12,7 +12,6 @@
 
   <properties>
     <module.name>chubby.shedlock</module.name>
-    <shedlock.version>6.10.0</shedlock.version>
   </properties>
 
   <dependencies>
@@ -22,9 +21,10 @@
       <version>${project.version}</version>
     </dependency>
     <dependency>
-      <groupId>net.javacrumbs.shedlock</groupId>
-      <artifactId>shedlock-core</artifactId>
-      <version>${shedlock.version}</version>
+      <groupId>${project.groupId}</groupId>
+      <artifactId>chubby-shedlock-core</artifactId>
+      <version>${project.version}</version>
+      <type>pom</type>
     </dependency>
 
     <dependency>

@@ -8,7 +8,7 @@
   </parent>
 
   <artifactId>chubby-spring-boot</artifactId>
-  <description>Spring Boot auto-configuration, health indicator and LockRegistry</description>
+  <description>Spring Boot auto-configuration, health indicator, metrics and LockRegistry</description>
 
   <properties>
     <module.name>chubby.spring</module.name>
@@ -34,6 +34,12 @@
       <groupId>org.springframework.integration</groupId>
       <artifactId>spring-integration-core</artifactId>
       <version>${integration.version}</version>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.micrometer</groupId>
+      <artifactId>micrometer-core</artifactId>
+      <version>1.15.12</version>
       <scope>provided</scope>
     </dependency>
 

@@ -23,6 +23,8 @@ final class Acquisition extends Recoverable {
     ByteString guard = ByteString.EMPTY;
     /** If set, the acquisition fails where it would begin again. */
     Session onlySession;
+    /** Null unless the client's observer is to be told of the result. */
+    Observation observation;
 
     private final Cell cell;
     private Handle handle;
@@ -44,6 +46,7 @@ final class Acquisition extends Recoverable {
     /** For a lock of the application, whose {@link #open} stays as it is. */
     static Acquisition ofLock(Cell cell, String path, LockOptions options) {
         Acquisition acquisition = new Acquisition(cell, path, options);
+        acquisition.observation = Observation.begin(cell, path);
         acquisition.usesSpares = !options.isEphemeral;
         acquisition.open.setEphemeral(options.isEphemeral);
         return acquisition;
@@ -117,6 +120,7 @@ final class Acquisition extends Recoverable {
             }
             result.cancel(false);
             verdict.complete(null);
+            reportFailure("the wait was given up");
         } else if (result.isDone()) {
             // This keeps the result, and wakes the waiters that were not reached.
             result.cancel(false);
@@ -313,6 +317,9 @@ final class Acquisition extends Recoverable {
                 failed(new ChubbyException(ErrorCode.LOCK_LOST, handle.loss));
             } else {
                 handle.isEphemeralLock = open.getEphemeral();
+                if (observation != null) {
+                    observation.acquired(handle);
+                }
                 result.complete(new FencedLock(handle, open.getPath()));
                 publish();
             }
@@ -336,5 +343,12 @@ final class Acquisition extends Recoverable {
     private void fail(ChubbyException why) {
         result.completeExceptionally(why);
         publish();
+        reportFailure(why.getMessage());
+    }
+
+    private void reportFailure(String why) {
+        if (observation != null) {
+            observation.failed(why);
+        }
     }
 }

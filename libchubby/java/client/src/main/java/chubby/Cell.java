@@ -36,6 +36,8 @@ final class Cell {
     ByteString surveyedId;
     /** The claims whose random id the application has not received yet. */
     final Set<ClaimCall> pendingClaims = new HashSet<>();
+    /** The number of registrations that have an open watch. */
+    int watchedRegistrations;
     /** The latest stamp that a master has given about claims. */
     Wire.Stamp claimStamp = Wire.Stamp.getDefaultInstance();
 

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.SortedMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 
@@ -53,6 +54,7 @@ public final class ChubbyClient implements AutoCloseable {
         Duration callTimeout;
         Duration stopTimeout = Duration.ofSeconds(20);
         String command = Host.command();
+        LockObserver observer;
         Map<String, String> environment = System.getenv();
 
         private Builder() {
@@ -159,6 +161,17 @@ public final class ChubbyClient implements AutoCloseable {
          */
         public Builder command(String text) {
             command = Names.text("a command", text, Names.OWNER_MAX_BYTES);
+            return this;
+        }
+
+        /**
+         * Sets the hook for metrics and tracing.
+         *
+         * @param hook is told when a wait or a hold ends; null for none
+         * @return this builder
+         */
+        public Builder observer(LockObserver hook) {
+            observer = hook;
             return this;
         }
 
@@ -509,6 +522,110 @@ public final class ChubbyClient implements AutoCloseable {
     }
 
     /**
+     * Names a semaphore. This asks nothing of the cell.
+     *
+     * @param path its directory
+     * @param slots 1 to 256, on which all users must agree unless an operator has resized it
+     * @return the semaphore
+     */
+    public FencedSemaphore semaphore(String path, int slots) {
+        return semaphore(path, slots, LockOptions.exclusive());
+    }
+
+    /**
+     * Names a semaphore whose slots are taken with options.
+     *
+     * @param path its directory
+     * @param slots as in {@link #semaphore(String, int)}
+     * @param options the owner and the lock-delay
+     * @return the semaphore
+     */
+    public FencedSemaphore semaphore(String path, int slots, LockOptions options) {
+        return new FencedSemaphore(cellOf(path), Names.recipe(path), slots, options);
+    }
+
+    /**
+     * Lists the holders of a lock, followed by its waiters in their order. A long list is read in
+     * pages, between which a waiter can be missed if it gets the lock.
+     *
+     * @param path the lock; for the directory of a semaphore, the result has its waiters
+     * @return the contenders; a missing node has none
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public List<Contender> contenders(String path) throws InterruptedException {
+        return Contender.list(cellOf(path), path);
+    }
+
+    /**
+     * Publishes a member of a service, under the name {@link Keys#nodeName} of its value.
+     *
+     * @param path the service's directory
+     * @param value usually an address; 1 byte to 16 KiB
+     * @return the registration; close it to withdraw the member
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Registration register(String path, String value) throws InterruptedException {
+        return register(path, Keys.nodeName(value), value);
+    }
+
+    /**
+     * Publishes a member of a service, and returns when it is visible. Registrations with the same
+     * name and value share one entry. If the name has another value, this waits until it is gone.
+     *
+     * @param path the service's directory
+     * @param name the member's name
+     * @param value usually an address; 1 byte to 16 KiB
+     * @return the registration; close it to withdraw the member
+     * @throws InterruptedException if the thread is interrupted, which ends the wait
+     */
+    public Registration register(String path, String name, String value)
+            throws InterruptedException {
+        return new Registration(cellOf(path), lifecycle, Names.recipe(path), name, value).begin();
+    }
+
+    /**
+     * Lists the members of a service.
+     *
+     * @param path the service's directory; a missing one has no members
+     * @return the value of each member by its name
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public SortedMap<String, String> members(String path) throws InterruptedException {
+        return watchMembers(path).current();
+    }
+
+    /**
+     * Reads the members of a service, and follows them from now on.
+     *
+     * @param path the service's directory, which need not exist yet
+     * @return the cursor
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Members watchMembers(String path) throws InterruptedException {
+        return new Members(cellOf(path), Names.recipe(path));
+    }
+
+    /**
+     * Applies all changes atomically if all guards hold, and otherwise none. If a guard does not
+     * hold, it fails with {@link ErrorCode#GUARD_FAILED}; see {@link ChubbyException#failedOp}.
+     *
+     * @param ops the guards and then the changes, in one cell; at most 64, with 768 KiB in total
+     * @return the new generation of the files that were written
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public long multi(Op... ops) throws InterruptedException {
+        List<Wire.MultiOp.Builder> requests = Op.requestsOf(List.of(ops));
+        Cell cell = cellOf(ops[0].path());
+        // The cell would take "local" to mean itself, so it cannot check this.
+        if (List.of(ops).stream().anyMatch(op -> cellOf(op.path()) != cell)) {
+            throw new ChubbyException(ErrorCode.WRONG_CELL,
+                    "all paths of a transaction must be in one cell");
+        }
+        Deadline deadline = cell.callDeadline();
+        return cell.inSession(session -> session.deletions.multi(requests, null, deadline));
+    }
+
+    /**
      * Reads a file.
      *
      * @param path the file
@@ -622,6 +739,15 @@ public final class ChubbyClient implements AutoCloseable {
      */
     public Watch watch(String path) throws InterruptedException {
         return new Watch(cellOf(path), path);
+    }
+
+    /**
+     * Does the first step of {@link #close()} without waiting: it asks the work of leaders and
+     * shards to stop, ends all candidacies, and withdraws all registrations. No such work starts
+     * afterwards. All other calls stay usable, and other locks stay held.
+     */
+    public void stopWork() {
+        lifecycle.stopJobs();
     }
 
     /**

@@ -3,6 +3,7 @@ package chubby;
 import chubby.internal.Wire;
 import io.grpc.Status;
 import java.util.Arrays;
+import java.util.OptionalInt;
 
 /** A failure of a call. The message is for people; programs decide by {@link #code()}. */
 public final class ChubbyException extends RuntimeException {
@@ -10,6 +11,8 @@ public final class ChubbyException extends RuntimeException {
 
     /** The cause of the failure. */
     private final ErrorCode code;
+    /** The index of the op that the cell has refused, or null. */
+    private Integer failedOp;
 
     ChubbyException(ErrorCode code, String message) {
         this(code, message, null);
@@ -29,8 +32,19 @@ public final class ChubbyException extends RuntimeException {
         return code;
     }
 
+    /**
+     * Tells which op made {@link ChubbyClient#multi} fail.
+     *
+     * @return its index, from 0; or nothing if the failure is not that of one op
+     */
+    public OptionalInt failedOp() {
+        return failedOp == null ? OptionalInt.empty() : OptionalInt.of(failedOp);
+    }
+
     static ChubbyException of(Wire.Error error) {
-        return new ChubbyException(codeOf(error), error.getMessage());
+        ChubbyException failure = new ChubbyException(codeOf(error), error.getMessage());
+        failure.failedOp = error.hasFailedOp() ? error.getFailedOp() : null;
+        return failure;
     }
 
     static ErrorCode codeOf(Wire.Error error) {
@@ -38,7 +52,7 @@ public final class ChubbyException extends RuntimeException {
             case NOT_MASTER, EPOCH_CHANGED -> ErrorCode.UNAVAILABLE;
             case HANDLE_STALE -> ErrorCode.NODE_DELETED;
             case NOT_HELD -> ErrorCode.CANCELLED;
-            case GUARD_FAILED, SEQUENCER_INVALID -> ErrorCode.LOCK_LOST;
+            case SEQUENCER_INVALID -> ErrorCode.LOCK_LOST;
             case UNRECOGNIZED -> error.getGrpcStatus() == Status.Code.UNAVAILABLE.value()
                     ? ErrorCode.UNAVAILABLE : ErrorCode.OTHER;
             default -> Arrays.stream(ErrorCode.values())
@@ -49,7 +63,9 @@ public final class ChubbyException extends RuntimeException {
 
     /** Returns the same failure with the stack of the calling thread. */
     ChubbyException here() {
-        return new ChubbyException(code, getMessage(), getCause());
+        ChubbyException copy = new ChubbyException(code, getMessage(), getCause());
+        copy.failedOp = failedOp;
+        return copy;
     }
 
     /** Throws this failure unless it has the given code. */

@@ -42,25 +42,42 @@ final class Deletions {
 
     /** Returns false if the node does not exist. The guard may be null. */
     boolean delete(String path, FencedLock guard, Deadline deadline) throws InterruptedException {
-        Ending ending = new Ending(path);
-        boolean mayBeDeleted = false;
         try {
-            List<Handle> holds = session.cell.call(ending::begin);
-            if (!holds.isEmpty()) {
-                refuseIfNotEmpty(path, deadline);
-                giveUp(holds, path, guard);
-            }
-            mayBeDeleted = true;
-            Nodes.change(guard == null ? session::ask : guard::ask,
-                    Request.op(MultiOp.Kind.DELETE, path), deadline);
+            multi(List.of(Request.op(MultiOp.Kind.DELETE, path)), guard, deadline);
             return true;
         } catch (ChubbyException e) {
-            mayBeDeleted &= e.code() == ErrorCode.OUTCOME_UNKNOWN;
             e.unless(ErrorCode.NOT_FOUND);
             return false;
+        }
+    }
+
+    /** Applies ops of which any may be a deletion, and returns their revision. */
+    long multi(List<MultiOp.Builder> ops, FencedLock guard, Deadline deadline)
+            throws InterruptedException {
+        List<Ending> endings = ops.stream().filter(op -> op.getKind() == MultiOp.Kind.DELETE)
+                .map(op -> new Ending(op.getPath())).toList();
+        boolean mayBeDeleted = false;
+        try {
+            for (Ending ending : endings) {
+                List<Handle> holds = session.cell.call(ending::begin);
+                // In a transaction, earlier ops may empty the directory.
+                if (!holds.isEmpty() && ops.size() == 1) {
+                    refuseIfNotEmpty(ending.path, deadline);
+                }
+                if (!holds.isEmpty()) {
+                    giveUp(holds, ending.path, guard);
+                }
+            }
+            mayBeDeleted = true;
+            return Nodes.change(guard == null ? session::ask : guard::ask, ops, deadline);
+        } catch (ChubbyException e) {
+            mayBeDeleted &= e.code() == ErrorCode.OUTCOME_UNKNOWN;
+            throw e;
         } finally {
-            ending.mayBeDeleted = mayBeDeleted;
-            session.cell.owner.advance(ending);
+            for (int i = 0; i < endings.size(); i++) {
+                endings.get(i).mayBeDeleted = mayBeDeleted;
+                session.cell.owner.advance(endings.get(i));
+            }
         }
     }
 
@@ -139,8 +156,8 @@ final class Deletions {
             return true;
         } catch (ChubbyException e) {
             return switch (e.code()) {
-                // The cell reports a node in use as GUARD_FAILED, which maps to LOCK_LOST.
-                case NOT_FOUND, NODE_DELETED, LOCK_LOST, LOCK_HELD, NOT_EMPTY -> false;
+                // The cell reports a node in use as GUARD_FAILED.
+                case NOT_FOUND, NODE_DELETED, GUARD_FAILED, LOCK_HELD, NOT_EMPTY -> false;
                 // An older cell sees a request without a handle, and answers HANDLE_INVALID.
                 case OTHER -> throw handle == null ? e : new ChubbyException(
                         ErrorCode.UNIMPLEMENTED, "the cell did not accept deleteIfUnused(): "

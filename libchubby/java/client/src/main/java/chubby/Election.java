@@ -7,6 +7,7 @@ import chubby.internal.Wire.MultiOp;
 import com.google.protobuf.ByteString;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CountDownLatch;
 
 /**
@@ -80,7 +81,7 @@ public final class Election {
         while (!lifecycle.isClosing()) {
             FencedLock lock;
             try {
-                lock = campaign(address, options);
+                lock = campaign(address, options, true);
             } catch (ChubbyException e) {
                 if (lifecycle.isClosing()) {
                     return;
@@ -150,6 +151,11 @@ public final class Election {
      * @throws InterruptedException if the thread is interrupted, which ends the candidacy
      */
     public FencedLock campaign(String address, LockOptions options) throws InterruptedException {
+        return campaign(address, options, false);
+    }
+
+    private FencedLock campaign(String address, LockOptions options, boolean isForWork)
+            throws InterruptedException {
         Names.text("an address", address, ADDRESS_MAX_BYTES);
         if (options.isEphemeral) {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT, "an election needs a persistent "
@@ -160,14 +166,15 @@ public final class Election {
                     options.withOwner(Names.cut(address, Names.OWNER_MAX_BYTES)));
             acquisition.open.setKind(Wire.NodeKind.NODE_DIRECTORY);
             acquisition.acquire.setMode(Wire.LockMode.LOCK_EXCLUSIVE);
-            FencedLock term = acquisition.start().await(Deadline.NEVER);
+            acquisition.observation = Observation.begin(cell, path);
+            FencedLock term = awaitUnlessStopped(acquisition, isForWork);
             boolean leads = false;
             try {
                 announce(term, address);
                 leads = term.isHeld();
             } catch (ChubbyException e) {
                 if (term.isHeld() && e.code() != ErrorCode.LOCK_LOST
-                        && e.code() != ErrorCode.CANCELLED) {
+                        && e.code() != ErrorCode.GUARD_FAILED && e.code() != ErrorCode.CANCELLED) {
                     throw e;
                 }
             } finally {
@@ -178,6 +185,24 @@ public final class Election {
             if (leads) {
                 return term;
             }
+        }
+    }
+
+    /** A candidate leaves the queue as soon as the client begins to stop. */
+    private FencedLock awaitUnlessStopped(Acquisition acquisition, boolean isForWork)
+            throws InterruptedException {
+        Runnable withdraw = acquisition::cancel;
+        acquisition.start();
+        lifecycle.addListener(withdraw);
+        try {
+            if (isForWork && lifecycle.isClosing()) {
+                withdraw.run();
+            }
+            return acquisition.await(Deadline.NEVER);
+        } catch (CancellationException e) {
+            throw Cell.closed();
+        } finally {
+            lifecycle.removeListener(withdraw);
         }
     }
 

@@ -60,5 +60,7 @@ public enum ErrorCode {
      * The cell's capacity or a directory's quota has no room for a change, which had no effect. The
      * client does not retry it.
      */
-    STORAGE_FULL
+    STORAGE_FULL,
+    /** A guard of a transaction does not hold, so nothing was changed. */
+    GUARD_FAILED
 }

@@ -26,6 +26,8 @@ public final class FencedLock implements AutoCloseable {
     final Handle handle;
     /** The file that names a leader, or null. */
     volatile Handle announcement;
+    /** What a semaphore keeps open beside its slot, or null. */
+    volatile List<Handle> companions;
 
     private final String path;
     private final Cell cell;
@@ -284,7 +286,7 @@ public final class FencedLock implements AutoCloseable {
     /** Ends the hold without reporting a loss. Called on the owner. */
     void endOnPurpose() {
         markReleased();
-        handle.lose("the holder deleted the lock's node");
+        handle.lose(Handle.RELEASED);
     }
 
     private void markReleased() {
@@ -307,7 +309,11 @@ public final class FencedLock implements AutoCloseable {
         if (announcement != null) {
             announcement.close();
         }
-        return handle.close();
+        CompletableFuture<Void> closed = handle.close();
+        for (int i = 0; companions != null && i < companions.size(); i++) {
+            companions.get(i).close();
+        }
+        return closed;
     }
 
     /**

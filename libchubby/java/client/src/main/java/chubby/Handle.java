@@ -1,5 +1,7 @@
 package chubby;
 
+import static java.lang.System.Logger.Level.WARNING;
+
 import chubby.internal.Wire;
 import chubby.internal.Wire.ServerEnvelope;
 import com.google.protobuf.ByteString;
@@ -14,7 +16,7 @@ import java.util.concurrent.TimeoutException;
 final class Handle extends Recoverable {
     /** A constant exists before it is needed, whereas a literal is allocated at its first use. */
     private static final String EXPIRED = "the session's lease expired before the cell answered";
-    private static final String RELEASED = "the lock was released";
+    static final String RELEASED = "the lock was released";
 
     /** For which lock the cell's handle may serve again, and how long. */
     record Reuse(String path, Deadline until) {
@@ -37,6 +39,8 @@ final class Handle extends Recoverable {
     boolean isEphemeralLock;
     /** Null unless the holder wants to know when another client waits. */
     WaiterWatch waiterWatch;
+    /** Null unless the client's observer must still be told of the end of the hold. */
+    Observation observation;
 
     private Calls.Call call;
     private boolean wasRepeated;
@@ -54,6 +58,8 @@ final class Handle extends Recoverable {
     /** A Throwable kept {@link #close} from starting its request. */
     private boolean owesClose;
     private boolean hasSuccessor;
+    /** The application has lost the lock, and that is not logged yet. */
+    private boolean owesWarning;
 
     Handle(Session session) {
         this(session, ++session.lastHandleNumber);
@@ -193,6 +199,11 @@ final class Handle extends Recoverable {
         }
     }
 
+    /** Delivers a grant that no cell has given, for {@link TestLock}. */
+    void holdUnder(Lease endless) {
+        lease = endless;
+    }
+
     /** Tells any thread whether the lock is held, without waiting or allocating. */
     boolean isHeld() {
         return lease != null && lease.leftMs() > 0 && loss == null;
@@ -218,6 +229,7 @@ final class Handle extends Recoverable {
 
     void lose(String why) {
         if (loss == null) {
+            owesWarning = lease != null && !RELEASED.equals(why) && !session.cell.isClosed;
             loss = why;
             try {
                 announceLoss();
@@ -237,6 +249,20 @@ final class Handle extends Recoverable {
         if (waiter != null) {
             endWait(null, session.ended != null ? session.ended
                     : new ChubbyException(ErrorCode.LOCK_LOST, loss));
+        }
+        reportEnd();
+    }
+
+    /** Tells the log and the observer, if the hold has ended. */
+    void reportEnd() {
+        if (owesWarning) {
+            session.cell.threads.reports.add(() -> Threads.LOG.log(WARNING, "lost the lock "
+                    + lockPath + " with token " + grant.getFencingToken() + ": " + loss));
+            owesWarning = false;
+        }
+        if (observation != null && loss != null) {
+            observation.ended(RELEASED.equals(loss) ? null : loss);
+            observation = null;
         }
     }
 

@@ -18,7 +18,9 @@ final class Lifecycle {
 
     private final Set<Job> jobs = new HashSet<>();
     private final Set<Runnable> listeners = new HashSet<>();
+    /** The jobs have been asked to stop. */
     private boolean isClosing;
+    private volatile boolean wasCloseCalled;
 
     Lifecycle(Duration stopTimeout) {
         this.stopTimeout = stopTimeout;
@@ -73,17 +75,31 @@ final class Lifecycle {
         return jobs().stream().anyMatch(Job::isCurrentThread) || holds.includeCurrentThread();
     }
 
+    boolean wasCloseCalled() {
+        return wasCloseCalled;
+    }
+
     /** Asks all jobs to stop. Returns false if an earlier call has done so. */
     boolean beginClose() {
         synchronized (this) {
-            if (isClosing) {
+            if (wasCloseCalled) {
                 return false;
+            }
+            wasCloseCalled = true;
+        }
+        stopJobs();
+        return true;
+    }
+
+    void stopJobs() {
+        synchronized (this) {
+            if (isClosing) {
+                return;
             }
             isClosing = true;
             listeners.forEach(Runnable::run);
         }
         jobs().forEach(Job::stop);
-        return true;
     }
 
     /** Waits for the jobs, and returns the locks of those that exceed the stop timeout. */

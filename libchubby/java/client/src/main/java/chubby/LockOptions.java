@@ -26,6 +26,11 @@ public final class LockOptions {
         return request.toBuilder();
     }
 
+    boolean isPlainExclusive() {
+        return request.getMode() == Wire.LockMode.LOCK_EXCLUSIVE && !isEphemeral
+                && !request.getRefuseDeadlock();
+    }
+
     /**
      * Asks for a lock that nobody else holds meanwhile. This is the default.
      *

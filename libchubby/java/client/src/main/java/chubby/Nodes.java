@@ -48,10 +48,16 @@ final class Nodes {
 
     static long change(Sender sender, MultiOp.Builder op, Deadline deadline)
             throws InterruptedException {
+        return change(sender, List.of(op), deadline);
+    }
+
+    static long change(Sender sender, List<MultiOp.Builder> ops, Deadline deadline)
+            throws InterruptedException {
         try {
-            return sender.ask(Request.multi(op), deadline).getMulti().getRevision();
+            return sender.ask(Request.multi(ops.toArray(MultiOp.Builder[]::new)), deadline)
+                    .getMulti().getRevision();
         } catch (InterruptedException e) {
-            Job.changeWasInterrupted(op.getPath());
+            Job.changeWasInterrupted(ops.get(ops.size() - 1).getPath());
             throw e;
         }
     }

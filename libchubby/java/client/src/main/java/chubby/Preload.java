@@ -47,10 +47,11 @@ final class Preload {
                 "ReadDirRequest", "ReadReply", "ReadRequest", "ReleaseReply", "ReleaseRequest",
                 "SessionEnded", "Stat", "WaitEnded", "WaitReply", "WaitRequest", "WatchReply",
                 "WatchRequest", "ClaimReply", "ClaimRequest", "ExtendRequest", "UnclaimReply",
-                "UnclaimRequest");
+                "UnclaimRequest", "Contender", "ContendersReply", "ContendersRequest", "OfferReply",
+                "OfferRequest");
         initialize(Preload.class.getPackageName() + ".",
                 "Acquisition", "Change$Kind", "ChubbyException$1", "ConnectionState",
-                "ErrorCode", "FencedLock", "HostLookup", "Job", "LockOptions",
+                "ErrorCode", "FencedLock", "HostLookup", "Job", "LockEvent$Kind", "LockOptions",
                 "LossInterrupt", "Search$1", "SessionFile", "Watch$1");
         initialize(Any.class.getPackageName() + ".",
                 "Any", "LongArrayList", "UnknownFieldSet$Field");

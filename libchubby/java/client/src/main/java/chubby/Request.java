@@ -97,6 +97,18 @@ record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> wri
                 .setSequencer(ByteString.copyFromUtf8(sequencer))));
     }
 
+    static Request contenders(String path, ByteString after) {
+        return new Request(Kind.PLAIN, (envelope, header) -> envelope.setContenders(Wire
+                .ContendersRequest.newBuilder().setHeader(header).setPath(path).setAfter(after)));
+    }
+
+    /** The time since the arrival keeps the waiter's place, also with a new master. */
+    static Request offer(Wire.OfferRequest.Builder offer, long arrivedMs) {
+        return new Request(offer.getWaitMs() > 0 ? Kind.HELD : Kind.PLAIN, (envelope, header) ->
+                envelope.setOffer(offer.setHeader(header)
+                        .setWaitedMs(Deadline.nowMs() - arrivedMs)));
+    }
+
     static MultiOp.Builder op(MultiOp.Kind kind, String path) {
         return MultiOp.newBuilder().setKind(kind).setPath(path);
     }

@@ -40,6 +40,8 @@ final class Settings {
     final Duration connectTimeout;
     final Duration callTimeout;
     final String command;
+    /** Null if there is none. */
+    final LockObserver observer;
 
     Settings(ChubbyClient.Builder given, Map<String, String> environment) {
         this.environment = environment;
@@ -72,6 +74,7 @@ final class Settings {
                 : parseTime(timeout != null ? timeout : "45s");
         lease = given.lease;
         command = given.command;
+        observer = given.observer;
     }
 
     private static String first(List<Map<String, String>> sources, String name, String otherwise) {

@@ -64,7 +64,7 @@ final class ThreadHolds {
 
     /** A closing client grants further locks only to the work that it is waiting for. */
     synchronized void checkOpen() {
-        if (isClosed || lifecycle.isClosing() && !lifecycle.isCalledFromJob()) {
+        if (isClosed || lifecycle.wasCloseCalled() && !lifecycle.isCalledFromJob()) {
             throw Cell.closed();
         }
     }

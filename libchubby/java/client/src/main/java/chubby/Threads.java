@@ -18,6 +18,7 @@ final class Threads extends Recoverable {
     static final System.Logger LOG = new Log();
 
     final Owner owner = new Owner(work -> make(work, "chubby-owner"), this::report);
+    final Reports reports = new Reports(this);
 
     private final Set<Thread> made = ConcurrentHashMap.newKeySet();
     private final ExecutorService pool =

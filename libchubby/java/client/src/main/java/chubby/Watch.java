@@ -64,7 +64,7 @@ public final class Watch {
         return await(Deadline.after(timeout));
     }
 
-    private List<Change> await(Deadline deadline) throws InterruptedException {
+    List<Change> await(Deadline deadline) throws InterruptedException {
         while (true) {
             try {
                 List<Change> changes = next(deadline);

@@ -1,5 +1,5 @@
 /**
- * A client of the chubby lock service: fenced locks, elections, shards and small files. Begin with
- * {@link chubby.ChubbyClient}.
+ * A client of the chubby lock service: fenced locks, semaphores, elections, shards, service
+ * discovery and small files. Begin with {@link chubby.ChubbyClient}.
  */
 package chubby;

@@ -96,6 +96,11 @@ final class Driver {
                 writers.put(id, new Thread(() -> DriverClaims.obey(client, words)));
                 writers.get(id).start();
             }
+            case "key", "register", "members", "slot" -> {
+                writers.put(id, new Thread(() -> DriverRecipes.obey(client, words)));
+                writers.get(id).setDaemon(true);
+                writers.get(id).start();
+            }
             case "cancel" -> {
                 if (writers.containsKey(id)) {
                     writers.get(id).interrupt();
@@ -105,8 +110,14 @@ final class Driver {
             }
             case "fill" -> DriverHeap.fill(id, watched.get(id).join());
             case "held" -> System.out.println(id + " held " + locks.get(id).join().isHeld());
-            case "unlock" -> locks.remove(id).thenAcceptAsync(FencedLock::close, threads)
-                    .thenRun(() -> System.out.println(id + " released"));
+            case "unlock" -> {
+                if (writers.containsKey(id)) {
+                    writers.get(id).interrupt();
+                } else {
+                    locks.remove(id).thenAcceptAsync(FencedLock::close, threads)
+                            .thenRun(() -> System.out.println(id + " released"));
+                }
+            }
             default -> throw new IllegalArgumentException(words[0]);
         }
     }

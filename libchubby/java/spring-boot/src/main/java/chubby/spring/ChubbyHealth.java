@@ -4,11 +4,11 @@ import chubby.ChubbyClient;
 import chubby.ChubbyException;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
-import java.time.Duration;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.FactoryBean;
 import org.springframework.beans.factory.support.BeanDefinitionRegistry;
 import org.springframework.beans.factory.support.RootBeanDefinition;
 import org.springframework.context.annotation.ImportBeanDefinitionRegistrar;
@@ -18,9 +18,10 @@ import org.springframework.util.ClassUtils;
 
 /**
  * Creates the health indicator. Spring Boot 4 moved the health API to another package, so it is
- * called by reflection, which lets one jar serve both versions.
+ * called by reflection, which lets one jar serve both versions. It is a factory bean, because
+ * ahead-of-time processing does not support instance suppliers.
  */
-final class ChubbyHealth {
+final class ChubbyHealth<T> implements FactoryBean<T> {
     private static final String BEAN = "chubbyHealthIndicator";
     private static final ClassLoader LOADER = ChubbyHealth.class.getClassLoader();
     /** The HealthIndicator interface, or null if the application does not use Actuator. */
@@ -30,20 +31,16 @@ final class ChubbyHealth {
             .filter(name -> ClassUtils.isPresent(name, LOADER)).findFirst()
             .map(name -> ClassUtils.resolveClassName(name, LOADER)).orElse(null);
 
-    private final ChubbyClient client;
-    private final Duration timeout;
+    private final BeanFactory beans;
 
     /** Registers the bean, whose type is known only at run time. */
-    record Registrar(Environment settings, BeanFactory beans)
-            implements ImportBeanDefinitionRegistrar {
+    record Registrar(Environment settings) implements ImportBeanDefinitionRegistrar {
         @Override
         public void registerBeanDefinitions(AnnotationMetadata importer,
                 BeanDefinitionRegistry registry) {
             boolean isEnabled = isEnabled("chubby", isEnabled("defaults", true));
             if (INDICATOR != null && isEnabled && !registry.containsBeanDefinition(BEAN)) {
-                RootBeanDefinition definition = new RootBeanDefinition(INDICATOR);
-                definition.setInstanceSupplier(() -> new ChubbyHealth(beans).asIndicator());
-                registry.registerBeanDefinition(BEAN, definition);
+                registry.registerBeanDefinition(BEAN, new RootBeanDefinition(ChubbyHealth.class));
             }
         }
 
@@ -53,13 +50,21 @@ final class ChubbyHealth {
         }
     }
 
-    private ChubbyHealth(BeanFactory beans) {
-        client = beans.getBean(ChubbyClient.class);
-        timeout = beans.getBean(ChubbyProperties.class).health().timeout();
+    /** Spring may call this early to learn the type, so it must not look up other beans. */
+    ChubbyHealth(BeanFactory beans) {
+        this.beans = beans;
     }
 
-    private Object asIndicator() {
-        return Proxy.newProxyInstance(LOADER, new Class<?>[] {INDICATOR}, (proxy, method, args) ->
+    @Override
+    public Class<?> getObjectType() {
+        return INDICATOR;
+    }
+
+    @Override
+    @SuppressWarnings("unchecked")
+    public T getObject() {
+        Class<?>[] types = {INDICATOR};
+        return (T) Proxy.newProxyInstance(LOADER, types, (proxy, method, args) ->
                 method.isDefault() ? InvocationHandler.invokeDefault(proxy, method, args)
                         : switch (method.getName()) {
                             case "health" -> health();
@@ -69,9 +74,10 @@ final class ChubbyHealth {
     }
 
     private Object health() throws ReflectiveOperationException {
+        ChubbyClient client = beans.getBean(ChubbyClient.class);
         Map<String, String> details = new TreeMap<>();
         try {
-            client.ping(timeout);
+            client.ping(beans.getBean(ChubbyProperties.class).health().timeout());
         } catch (ChubbyException e) {
             details.put("error", e.code() + ": " + e.getMessage());
         } catch (InterruptedException e) {

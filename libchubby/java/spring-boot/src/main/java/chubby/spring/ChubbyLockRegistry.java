@@ -4,6 +4,7 @@ import chubby.ChubbyClient;
 import chubby.ChubbyException;
 import chubby.ErrorCode;
 import chubby.FencedLock;
+import chubby.Keys;
 import chubby.LockOptions;
 import chubby.ReentrantFencedLock;
 import java.time.Duration;

@@ -12,9 +12,12 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import chubby.ChubbyClient;
 import chubby.ConnectionState;
+import chubby.Election;
+import io.micrometer.core.instrument.MeterRegistry;
 import java.lang.reflect.Proxy;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
@@ -30,11 +33,13 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
 import org.springframework.integration.support.locks.DefaultLockRegistry;
 import org.springframework.integration.support.locks.LockRegistry;
+import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
 
 /** Applications get the right beans, report the cell's health, and shut down in a safe order. */
 @Timeout(180)
@@ -113,6 +118,44 @@ class AutoConfigurationTest {
             assertThrows(CannotAcquireLockException.class,
                     context.getBean(LockRegistry.class).obtain("a")::tryLock);
         }
+    }
+
+    @Test
+    void waitsAndHoldsAreMeasured() throws Exception {
+        try (var context = start(Full.class)) {
+            MeterRegistry meters = context.getBean(MeterRegistry.class);
+            ChubbyClient client = context.getBean(ChubbyClient.class);
+            client.lock("/ls/local/measured/a").close();
+            client.lock("/ls/local/measured/b");
+            client.lock("/ls/local/measured/c");
+            Support.tool("revoke", "--yes", "/ls/local/measured/b");
+            waitFor(() -> meters.counter("chubby.lock.lost").count() == 1);
+            assertEquals(1, meters.get("chubby.lock.held").gauge().value());
+            assertEquals(3, meters.get("chubby.lock.wait")
+                    .tags("directory", "/ls/local/measured", "outcome", "acquired").timer()
+                    .count());
+            assertEquals(1,
+                    meters.get("chubby.lock.hold").tag("outcome", "released").timer().count());
+        }
+    }
+
+    @Test
+    void aLeaderResignsBeforeSpringWaitsForItsExecutor() throws Exception {
+        var context = start(Full.class, "spring.lifecycle.timeout-per-shutdown-phase=1h");
+        Election election = context.getBean(ChubbyClient.class).election("/ls/local/leader");
+        Future<?> leader = context.getBean("taskScheduler", ThreadPoolTaskScheduler.class)
+                .submit(() -> {
+                    election.lead("me", term -> term.pause(Duration.ofHours(1)));
+                    return null;
+                });
+        waitFor(() -> election.leader().isPresent());
+        try (var child = new AnnotationConfigApplicationContext()) {
+            child.setParent(context);
+            child.refresh();
+        }
+        assertTrue(election.leader().isPresent());
+        context.close();
+        leader.get();
     }
 
     @Test

@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import chubby.ChubbyClient;
+import chubby.Keys;
 import chubby.LockOptions;
 import java.io.IOException;
 import java.time.Duration;

@@ -1,4 +1,4 @@
-package chubby.spring;
+package chubby;
 
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
@@ -6,11 +6,12 @@ import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 
 /**
- * Maps lock keys to node names, as docs/spring.md specifies. The mapping must never change, because
- * two versions of an application would no longer exclude each other.
+ * Turns keys into the names of nodes. The mapping never changes, because two versions of an
+ * application would no longer exclude each other.
  */
-final class Keys {
-    static final int NAME_MAX_BYTES = 255;
+public final class Keys {
+    /** The largest size of a name in UTF-8. */
+    public static final int NAME_MAX_BYTES = 255;
 
     private static final int PREFIX_CODE_POINTS = 40;
     private static final HexFormat HEX = HexFormat.of().withUpperCase();
@@ -18,7 +19,14 @@ final class Keys {
     private Keys() {
     }
 
-    static String nodeName(String key) {
+    /**
+     * Turns any key, such as a URL or a Base64 id, into the name of a node. Different keys get
+     * different names, and every chubby client computes the same name.
+     *
+     * @param key any string
+     * @return the last component for a path
+     */
+    public static String nodeName(String key) {
         String name = switch (key) {
             case "", ".", ".." -> "%" + key;
             default -> escape(key);
