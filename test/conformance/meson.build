@@ -6,7 +6,7 @@ endif
 # The rows of clients.py, and the targets that each needs beside the daemon and the tool.
 conformance_clients = {
   'c': [executable('c_driver', 'drivers/c_driver.c', 'drivers/c_service.c', 'drivers/c_claims.c',
-    include_directories: lib_inc, dependencies: [chubby_dep, threads_dep])],
+    'drivers/c_recipes.c', include_directories: lib_inc, dependencies: [chubby_dep, threads_dep])],
   'python': [libchubby],
   'java': [],
   'python-example': [],
@@ -65,6 +65,11 @@ foreach client, needs : conformance_clients
     args: [cell_run, files('planted_test.py'), '--client', client], env: cell_env,
     depends: [chubbyd_exe, chubby_exe, needs])
 endforeach
+test('conformance-recipes', python, args: cell_run + files('recipes_test.py'), suite: 'cell',
+  timeout: 900, priority: 150, env: cell_env, depends: all_needs)
+test('conformance-recipes-long', python, args: [cell_run, files('recipes_test.py'), '--release', '635be185'],
+  suite: ['cell', soak], timeout: 1800, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
+  depends: all_needs)
 test('conformance-planted-apply', python, suite: 'cell', env: cell_env,
   args: [cell_run, files('planted_test.py'), 'bugs_apply'])
 test('contention', python, args: cell_run + files('contention_test.py'), suite: 'cell',

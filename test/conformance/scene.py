@@ -40,12 +40,16 @@ class Program:
                                         stdout=subprocess.PIPE, stderr=self.errors, text=True)
         self.answers, self.has_ended = [], False
         self.came_at = {}  # by the first two words of an answer
+        self.listeners = {}  # These take the answers for their ID, which are then not kept.
         self.more = threading.Condition()
         threading.Thread(target=self.read, daemon=True).start()
 
     def read(self):
         for line in self.process.stdout:
             name, what, rest = (*line.rstrip("\n").split(" ", 2), "", "")[:3]
+            if name in self.listeners:
+                self.listeners[name](what, rest)
+                continue
             with self.more:
                 self.answers.append((name, what, rest))
                 self.came_at[name, what] = time.monotonic()
@@ -111,11 +115,11 @@ class Program:
 
 
 class Scene:
-    def __init__(self, replicas, tls, lease_s, host="127.0.0.1"):
+    def __init__(self, replicas, tls, lease_s, host="127.0.0.1", **cell):
         self.lease_s, self.drivers = lease_s, []
         self.excuse = None  # why no client could have kept its lease
         self.cell = cells.Cell(replicas, tls=tls, lease_ms=MASTER_LEASE_MS, forwarded=True,
-                               web=False,
+                               **{"web": False, **cell},
                                addresses=lambda i: (f"{host}:{self.relays[i].port}", None))
         self.relays = {i: Relay(self.cell.base + i) for i in self.cell.first_machines()}
 

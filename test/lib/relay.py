@@ -100,6 +100,7 @@ class Relay:
         self.generation = 0
         self.late = []
         self.accepted = 0
+        self.returned = 0  # bytes to the clients
         self.listener = socket.create_server((host, port))
         if links:  # With the huge segments of loopback, a small receive buffer stalls TCP.
             self.listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)
@@ -180,6 +181,7 @@ class Relay:
                         b.shutdown(socket.SHUT_WR)
                         return
                     if generation == self.generation:
+                        self.returned += 0 if there else len(data)
                         b.sendall(data)
                 except OSError:
                     return

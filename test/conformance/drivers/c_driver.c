@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "c_claims.h"
+#include "c_recipes.h"
 #include "c_service.h"
 
 struct connection {
@@ -331,10 +332,13 @@ int main(int argc, char **argv)
 	if (argc == 4)
 		return service_run(argv[1], argv[2], argv[3]);
 	while (fgets(line, sizeof(line), stdin) != NULL) {
+		if (recipes_obey(line))
+			continue;
 		pthread_mutex_lock(&mutex);
 		obey(line);
 		pthread_mutex_unlock(&mutex);
 	}
+	recipes_end();
 	pthread_mutex_lock(&mutex);
 	is_ending = true;
 	for (struct attempt *a = attempts; a != NULL; a = a->older)

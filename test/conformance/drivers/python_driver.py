@@ -8,18 +8,22 @@ import threading
 
 import chubby
 
-locks, holds, writers = {}, {}, {}
+locks, holds, writers, enders = {}, {}, {}, {}
+saying = threading.RLock()  # A pipe may split a long line.
 
 
 def say(*words):
-    os.write(1, (" ".join(" ".join(map(str, words)).split()) + "\n").encode())
+    with saying:
+        os.write(1, (" ".join(" ".join(map(str, words)).split()) + "\n").encode())
 
 
-def take(name):
+def take(name, blocking=True):
     while True:
         try:
-            locks[name].acquire()
-            break
+            if locks[name].acquire(blocking):
+                break
+            say(name, "busy")
+            return
         except chubby.SessionExpired:
             continue
         except chubby.ChubbyError as error:
@@ -81,6 +85,34 @@ def obey_claim(command, name, *rest):
         say(name, "failed", repr(error))
 
 
+def register(name, path, member, value):
+    def withdraw():
+        registration.close()
+        say(name, "released")
+
+    try:
+        registration = client.register(path, value, name=member.lstrip("-"))
+        enders[name] = withdraw
+        say(name, "written")
+    except chubby.ChubbyError as error:
+        say(name, "failed", error)
+
+
+def watch_members(name, path):
+    try:
+        client.members_watch(path)(
+            lambda members: say(name, "members", *map("=".join, members.items())))
+    except chubby.ChubbyError as error:
+        say(name, "failed", error)
+
+
+def key_name(word):
+    key = bytes.fromhex(word[1:])
+    with contextlib.suppress(UnicodeDecodeError):
+        key = key.decode()
+    return chubby.key_name(key)
+
+
 def interrupt(thread):
     """Does to a thread what Ctrl-C does to the main thread."""
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident),
@@ -115,6 +147,16 @@ with chubby.Client(lease=int(os.environ["LEASE_MS"]) / 1000, connect_timeout=45)
             locks[name] = client.lock(rest[0], lock_delay=0, ephemeral="ephemeral" in rest[1:],
                                       on_lost=lambda _, name=name: say(name, "lost"))
             threading.Thread(target=take, args=[name], daemon=True).start()
+        elif command == "slot":
+            locks[name] = client.semaphore(rest[0], int(rest[1]), identifier=name, lock_delay=0)
+            threading.Thread(target=take, args=[name, "try" not in rest[2:]], daemon=True).start()
+        elif command == "key":
+            os.write(1, f"{name} name {key_name(rest[0])}\n".encode())
+        elif command in ("register", "members"):
+            threading.Thread(target=register if command == "register" else watch_members,
+                             args=[name, *rest], daemon=True).start()
+        elif command == "cancel" and name in enders:
+            enders[name]()
         elif command == "try":
             threading.Thread(target=try_once, args=[name, *rest], daemon=True).start()
         elif command == "write":
