@@ -57,6 +57,7 @@ nav:
           - docs/recipes/queue-workers.md
           - docs/recipes/barrier.md
           - docs/recipes/shards.md
+          - docs/recipes/service-discovery.md
           - docs/recipes/configuration.md
           - docs/recipes/copy-between-cells.md
           - docs/recipes/node-layouts.md

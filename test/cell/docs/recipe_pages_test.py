@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from lib import cases
 from lib import cell as cells
 from lib.cases import case, nightly_case
 from lib.cell import TOP, wait_for
@@ -96,6 +97,13 @@ def shards():
 def configuration():
     """readers reload after each change, and survive the file's deletion"""
     follow("recipes/configuration")
+
+
+@case
+def service_discovery():
+    """members appear and disappear, and HAProxy accepts the generated configuration"""
+    cases.needs("haproxy")
+    follow("recipes/service-discovery")
 
 
 @case
