@@ -10,9 +10,6 @@ import java.util.Map;
  * with a real cell, use {@link chubby.testing.DevCell}.
  */
 public final class TestLock {
-    /** These daemon threads are shared, so a test lock need not be closed. */
-    private static final Threads THREADS = new Threads();
-
     private final FencedLock lock;
 
     /**
@@ -23,9 +20,11 @@ public final class TestLock {
      */
     public TestLock(String path, long token) {
         Settings settings = new Settings(ChubbyClient.builder(), Map.of());
-        Cell cell = new Cell(settings, THREADS, Names.cellOf(path));
+        // Closed threads run all work on the caller, so a test lock leaves no thread behind.
+        Threads threads = new Threads();
+        threads.close(Deadline.NEVER);
+        Cell cell = new Cell(settings, threads, Names.cellOf(path));
         lock = cell.call(() -> {
-            THREADS.start();
             Session session = new Session(cell);
             session.ended = new ChubbyException(ErrorCode.CLOSED, "a test lock has no cell");
             Handle handle = new Handle(session);
@@ -46,7 +45,7 @@ public final class TestLock {
         return lock;
     }
 
-    /** Has the same effects as a real loss. The actions of whenLost() run on another thread. */
+    /** Has the same effects as a real loss, but runs the actions of whenLost() on this thread. */
     public void lose() {
         lock.handle.session.cell.run(() -> lock.handle.lose("the test has triggered the loss"));
     }
