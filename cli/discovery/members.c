@@ -82,7 +82,8 @@ static int command_run(struct following *f, char *const command[])
 	h->ended_by = h->asked_to_end;
 	if (h->ended_by != 0)
 		return 128 + h->ended_by;
-	if (!h->command_ended || h->command.failed)
+	/* After SIGPIPE, nobody reads the output any more. */
+	if (!h->command_ended || h->command.failed || status == 128 + SIGPIPE)
 		return status;
 	if (status != 0)
 		say("%s: the command exited with status %d; running it again in %d seconds",

@@ -41,6 +41,10 @@ static int register_run(struct holding *h, struct chubby_registration *r, char *
 	holding_let_signals_act(h, &taken);
 	code = chubby_registration_publish(r, h->cli->settings.timeout_ms, &e);
 	pthread_sigmask(SIG_SETMASK, &taken, NULL);
+	if (code == CHUBBY_BUSY) {
+		say("%s: use another --name, or wait until that member is gone", e.message);
+		return EXIT_BUSY;
+	}
 	if (code != CHUBBY_OK)
 		return failure(&e);
 	say_without_waiting();

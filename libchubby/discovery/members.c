@@ -23,7 +23,8 @@ struct chubby_members {
 	struct member *items; /* owned; sorted by name */
 	size_t count;
 	bool was_read, has_changed;
-	uint64_t after; /* all changes up to this revision are applied; 0: none in this session */
+	bool was_denied; /* an entry was unreadable, and no event reports that an ACL has changed */
+	uint64_t after;  /* all changes up to this revision are applied; 0: none in this session */
 	struct chubby_call
 		*feed; /* owned; outlasts a timeout, so that short waits do not pile up */
 };
@@ -118,6 +119,7 @@ static enum chubby_code read_finish(struct chubby_members *m, struct attempt *a,
 	if (code != CHUBBY_OK && code != CHUBBY_NOT_FOUND && code != CHUBBY_IS_DIRECTORY &&
 	    code != CHUBBY_PERMISSION_DENIED)
 		return code;
+	m->was_denied |= code == CHUBBY_PERMISSION_DENIED;
 	member_set(m, name,
 		   s.ephemeral && s.kind == CHUBBY_FILE && file.size_bytes > 0 ? file.data : NULL,
 		   &s);
@@ -202,6 +204,7 @@ static enum chubby_code feed_await(struct chubby_members *m, struct attempt *a,
 static enum chubby_code advance(struct chubby_members *m, struct attempt *a)
 {
 	struct chubby_changes changes = {0};
+	const bool was_denied = m->was_denied;
 	bool must_reload = m->after == 0;
 	struct names n = {0};
 	enum chubby_code code = must_reload ? step_revision(a, a->recipe->path, &changes.revision)
@@ -215,12 +218,16 @@ static enum chubby_code advance(struct chubby_members *m, struct attempt *a)
 		else
 			names_add(&n, changes.events[i]->name);
 	}
+	must_reload |= was_denied;
+	m->was_denied = false;
 	if (code == CHUBBY_OK && must_reload)
 		code = reload(m, a, &n);
 	if (code == CHUBBY_OK)
 		code = refresh(m, a, &n);
 	if (code == CHUBBY_OK)
 		m->after = changes.revision;
+	else
+		m->was_denied |= was_denied;
 	chubby_changes_free(&changes);
 	while (n.count > 0)
 		free(n.items[--n.count]);

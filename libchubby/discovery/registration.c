@@ -195,8 +195,10 @@ static void *keep(void *registration)
 		} else if ((code = service_connect(&r->service, &a)) == CHUBBY_OK) {
 			code = entry_follow(r, &a);
 		}
-		if (code == CHUBBY_HANDLE_STALE)
+		if (code == CHUBBY_HANDLE_STALE) {
+			code = attempt_fail(&a, code, "the member's entry was deleted");
 			entry_close(r);
+		}
 		if (code != CHUBBY_OK && code != CHUBBY_CANCELLED)
 			service_note_failure(&r->service, &a);
 		session_drop_if_expired(r);

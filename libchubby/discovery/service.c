@@ -12,11 +12,14 @@ enum chubby_code service_check_path(const char *path, struct chubby_error *ret_e
 {
 	const enum chubby_code code = recipe_check_path("service", path, ret_error);
 
-	if (code != CHUBBY_OK || (strncmp(path, "/ls/", 4) == 0 && strchr(path + 4, '/') != NULL))
+	if (code != CHUBBY_OK)
 		return code;
+	if (strncmp(path, "/ls/", 4) == 0 && strchr(path + 4, '/') != NULL &&
+	    path[strlen(path) - 1] != '/')
+		return CHUBBY_OK;
 	return error_report(ret_error, CHUBBY_INVALID_PATH,
 			    "service %.100s: name a directory below the cell's root, such as "
-			    "/ls/local/web",
+			    "/ls/local/web, without a final slash",
 			    path);
 }
 

@@ -105,7 +105,7 @@ func (c *Client) sessionFor(path string) (*session, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() != nil {
-		return nil, ErrClosed
+		return nil, context.Cause(c.ctx)
 	}
 	found := c.cells[name]
 	if found != nil && found.session.ctx.Err() == nil {

@@ -1,7 +1,6 @@
 package chubby
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -69,6 +68,7 @@ type roster struct {
 	path    string
 	files   []memberFile // sorted by name
 	changed bool
+	denied  bool // an entry was unreadable, and no event reports that an ACL has changed
 	session *session
 	after   uint64 // all changes up to this revision are applied
 }
@@ -95,7 +95,7 @@ func (r *roster) advance(ctx context.Context, s *session) error {
 		names = append(names, event.Name)
 	}
 	// An event without a name is about the directory itself, or says that events were lost.
-	if r.after == 0 || slices.ContainsFunc(feed.GetEvents(), func(e *pb.Event) bool {
+	if r.after == 0 || r.denied || slices.ContainsFunc(feed.GetEvents(), func(e *pb.Event) bool {
 		return e.Name == "" || e.Kind == pb.EventKind_EVENT_LOST
 	}) {
 		err = r.reload(ctx, s)
@@ -114,6 +114,7 @@ func (r *roster) reload(ctx context.Context, s *session) error {
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return err
 	}
+	r.denied = false
 	var names []string
 	current := map[string]bool{}
 	for _, node := range list {
@@ -139,18 +140,15 @@ func (r *roster) refresh(ctx context.Context, s *session, names []string) error 
 		files, errs := make([]*File, len(batch)), make([]error, len(batch))
 		var reads sync.WaitGroup
 		for i, name := range batch {
-			reads.Go(func() {
-				files[i], errs[i] = s.read(ctx, r.path+"/"+name)
-				if isAny(errs[i], ErrNotFound, ErrIsDirectory, ErrPermission) {
-					errs[i] = nil
-				}
-			})
+			reads.Go(func() { files[i], errs[i] = s.read(ctx, r.path+"/"+name) })
 		}
 		reads.Wait()
-		if err := cmp.Or(errs...); err != nil {
-			return err
-		}
 		for i, name := range batch {
+			if errs[i] != nil && !isAny(errs[i], ErrNotFound, ErrIsDirectory, ErrPermission) {
+				r.after = 0 // The next round starts from a listing.
+				return errs[i]
+			}
+			r.denied = r.denied || errors.Is(errs[i], ErrPermission)
 			r.set(name, files[i])
 		}
 	}

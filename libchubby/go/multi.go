@@ -3,7 +3,6 @@ package chubby
 import (
 	"bytes"
 	"context"
-	"fmt"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
@@ -64,7 +63,7 @@ type OpError struct {
 	Err   error
 }
 
-func (e *OpError) Error() string { return fmt.Sprintf("op %d: %v", e.Index, e.Err) }
+func (e *OpError) Error() string { return e.Err.Error() }
 func (e *OpError) Unwrap() error { return e.Err }
 
 // Multi applies all changes atomically if all guards hold, and otherwise none. It returns the new
@@ -84,8 +83,8 @@ func (c *Client) Multi(ctx context.Context, ops ...Op) (int64, error) {
 	}
 	generation, err := perform(ctx, c, path, true,
 		func(s *session) (int64, error) { return s.multiDeleting(ctx, requests...) }, nil)
-	if told := toldIn(err); told != nil && told.FailedOp != nil {
-		err = &OpError{int(*told.FailedOp), err}
+	if told := toldIn(err); told != nil && told.FailedOp != nil && int(*told.FailedOp) < len(ops) {
+		path, err = ops[*told.FailedOp].path, &OpError{int(*told.FailedOp), err}
 	}
 	return generation, about("multi", path, unanswered(err))
 }
@@ -102,7 +101,7 @@ func (c *Client) requestsOf(ops []Op) (requests []*pb.MultiOp, err error) {
 			err = fail(ErrLimit, "a transaction has at most 64 ops, 256 KiB per file and 768 KiB in total")
 		}
 		if err != nil {
-			return nil, &OpError{i, err}
+			return nil, &OpError{i, fail(err, "op %d: %v", i, err)}
 		}
 		first = s.cell
 		requests = append(requests, &pb.MultiOp{Kind: op.kind, Path: op.path,

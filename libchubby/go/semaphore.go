@@ -94,12 +94,19 @@ type entrant struct {
 	session *session
 	options options
 	arrived time.Time
+	leaveAt time.Time // zero: the entrant stays in line until its context ends
 }
 
 func (e *entrant) enter(ctx context.Context) (*Lock, error) {
+	began := time.Now()
 	agreement, err := e.lockCount(ctx)
 	if err != nil {
 		return nil, err
+	}
+	// The first in line is nearest to its deadline. If it were offered a slot that it has no time to
+	// take, an overloaded semaphore would grant almost nothing. Taking needs twice the time so far.
+	if deadline, limited := ctx.Deadline(); limited {
+		e.leaveAt = deadline.Add(-min(2*time.Since(began), time.Until(deadline)/2))
 	}
 	e.options.queued.Store(true)
 	l, hasOlderWaiters, err := e.awaitSlot(ctx)

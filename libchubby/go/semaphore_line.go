@@ -30,8 +30,11 @@ func (e *entrant) awaitSlot(ctx context.Context) (l *Lock, hasOlderWaiters bool,
 			}
 		case err != nil:
 			return nil, false, err
-		case !e.options.try:
+		case !e.options.try && e.waitMs() > 1:
 			continue
+		case !e.options.try:
+			<-ctx.Done()
+			return nil, false, ended(ctx)
 		}
 		if e.options.try {
 			return nil, false, fail(ErrBusy, "all slots are taken")
@@ -42,11 +45,21 @@ func (e *entrant) awaitSlot(ctx context.Context) (l *Lock, hasOlderWaiters bool,
 	}
 }
 
+// waitMs returns how long the master may hold the next call.
+func (e *entrant) waitMs() uint32 {
+	if e.options.try {
+		return 0
+	} else if e.leaveAt.IsZero() {
+		return 30000
+	}
+	return uint32(min(max(time.Until(e.leaveAt).Milliseconds(), 1), 30000))
+}
+
 func (e *entrant) awaitOffer(ctx context.Context, misses int) (*pb.OfferReply, error) {
 	s := e.session
-	how, waitMs, waiter := look, uint32(0), s.handles.Add(1)
+	how, waiter := look, s.handles.Add(1)
 	if !e.options.try {
-		how, waitMs = insistent|calm|held, 30000
+		how = insistent | calm | held
 		defer s.watches.Add(-1)
 		if s.watches.Add(1) > maxWatches {
 			return nil, fail(ErrLimit, "a client may have %d watches and semaphore waiters in a "+
@@ -56,7 +69,7 @@ func (e *entrant) awaitOffer(ctx context.Context, misses int) (*pb.OfferReply, e
 	a, err := s.call(ctx, how, func(h *pb.Header) *pb.ClientEnvelope {
 		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Offer{Offer: &pb.OfferRequest{
 			Header: h, Path: e.path, Slots: uint32(e.slots), Owner: e.options.owner, Waiter: waiter,
-			WaitMs: waitMs, WaitedMs: uint64(time.Since(e.arrived).Milliseconds()),
+			WaitMs: e.waitMs(), WaitedMs: uint64(time.Since(e.arrived).Milliseconds()),
 			TakeMs: 200 << min(misses, 4)}}} // A slow client gets more time, so it does not starve.
 	})
 	if err != nil && ctx.Err() != nil {

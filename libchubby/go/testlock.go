@@ -17,7 +17,7 @@ func NewTestLock(path string, token int64) (lock *Lock, lose func()) {
 		panic(about("test lock", path, err))
 	}
 	closed, cancel := context.WithCancelCause(context.Background())
-	cancel(ErrClosed)
+	cancel(fail(ErrClosed, "a test lock has no cell"))
 	s := &session{client: &Client{ctx: closed, settings: &settings{}}, ctx: closed, held: 1,
 		leaseEnd: math.MaxInt64, inFlight: make(chan struct{}, 1)}
 	s.client.settings.Lease = 12 * time.Second

@@ -261,6 +261,26 @@ def entries(commands):
             all_see(watchers, [])
 
 
+@long_case
+def long_outage(commands):
+    """no member disappears if the cell returns just after the grace period of C and Python"""
+    with playing(commands, 12) as (s, drivers):
+        members = []
+        for (client, d), n in itertools.product(drivers.items(), range(8)):
+            d.expect(register(d, "-", f"{client}{n}"), "written")
+            members.append(f"{client}{n}={client}{n}")
+        watchers = [Watcher(d) for d in drivers.values()]
+        all_see(watchers, members)
+        for w in watchers:
+            w.must_have = set(members)
+        s.cell.kill(1)
+        time.sleep(60)
+        s.cell.start(1)
+        time.sleep(2 * s.lease_s)  # The abandoned sessions expire meanwhile.
+        check_one_change(drivers[NAMES[0]], watchers, members)
+        assert not any(w.missed for w in watchers), [w.missed for w in watchers]
+
+
 def check_one_change(d, watchers, members):
     """Returns the longest delay."""
     began, name = time.monotonic(), register(d, "-", "new")

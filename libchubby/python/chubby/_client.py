@@ -67,7 +67,7 @@ class BaseClient:
         observer(event) is told when a wait or a hold of a lock, a semaphore or an election ends. It
         may run on any thread, and should return quickly. A pickled client has no observer.
         """
-        if inspect.iscoroutinefunction(observer):
+        if inspect.iscoroutinefunction(observer) or not (observer is None or callable(observer)):
             raise TypeError("The observer must be a plain function, also for chubby.aio.")
         self._observer = observer
         texts = {"servers": None if servers is None else arguments.servers(servers),

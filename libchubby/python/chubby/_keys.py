@@ -24,9 +24,11 @@ def key_name(key: str | bytes | int) -> str:
     """
     if isinstance(key, int):
         key = str(key)
-    if not isinstance(key, str):
-        data, name = n.as_bytes(key), ctypes.create_string_buffer(n.NAME_MAX_BYTES + 1)
-        return n.decode(n.lib.chubby_key_name(data, len(data), name))
+    if not isinstance(key, (str, bytes)):
+        raise TypeError(f"A key is a str, bytes or int, not {type(key).__name__}: pass str(key).")
+    if isinstance(key, bytes):
+        name = ctypes.create_string_buffer(n.NAME_MAX_BYTES + 1)
+        return n.decode(n.lib.chubby_key_name(key, len(key), name))
     # The C library cannot take a str, which may have unpaired surrogates.
     text = "%" + key if key in ("", ".", "..") else _ESCAPED.sub(_escape, key)
     if len(text.encode()) <= n.NAME_MAX_BYTES:

@@ -19,7 +19,7 @@ _NO_MEMBER = (Code.NOT_FOUND, Code.IS_DIRECTORY, Code.PERMISSION_DENIED)
 def check_path(path: str) -> None:
     nodes.check_recipe_path(path)
     if path.count("/") < 3:
-        raise error_of(Code.INVALID_PATH, f"{path} is no directory below the root of a cell: use "
+        raise error_of(Code.INVALID_PATH, f"{path} is not a directory below a cell's root: use "
                        "a path such as /ls/local/web.")
 
 
@@ -29,6 +29,7 @@ class Roster:
         self._path = path
         self.values: dict[str, str] = {}
         self.has_changed = True
+        self.was_denied = False  # No event reports that an ACL has changed.
         self._versions: dict[str, tuple[int, float]] = {}  # The time tells two cells apart.
 
     def members(self) -> dict[str, str]:
@@ -42,6 +43,7 @@ class Roster:
                 listing = await nodes.entries(a, directory)
         except NotFound:
             listing = {}
+        self.was_denied = False
         found = {name: (stat.version, stat.last_modified) for name, stat in listing.items()
                  if stat.is_ephemeral and not stat.is_directory}
         await self.refresh(a, {name for name, _ in found.items() ^ self._versions.items()})
@@ -70,6 +72,7 @@ class Roster:
         except ChubbyError as error:
             if error.code not in _NO_MEMBER:
                 raise
+            self.was_denied |= error.code is Code.PERMISSION_DENIED
         if stat.ephemeral and stat.kind == n.FILE:
             value = n.decode(ctypes.string_at(contents.data, contents.size_bytes))
         lib.chubby_contents_free(contents)
@@ -98,7 +101,8 @@ class MembersFollower(Follower):
         a, roster = self._attempt, self._roster
         while True:
             revision, names = await nodes.next_changes(a, self._path, self._after)
-            await (roster.reload(a) if "" in names else roster.refresh(a, names))
+            must_list = "" in names or roster.was_denied
+            await (roster.reload(a) if must_list else roster.refresh(a, names))
             self._after = revision
             if roster.has_changed:
                 roster.has_changed = False

@@ -37,6 +37,8 @@ class Op:
     @classmethod
     def if_token(cls, path: Path, token: int) -> Op:
         """Holds while the node's lock is held with this fencing token."""
+        if token <= 0:
+            raise ValueError(f"A fencing token is positive, not {token}: pass hold.token.")
         return cls(n.GUARD_TOKEN, arguments.path(path), token)
 
     @classmethod
@@ -77,7 +79,9 @@ async def multi(client: Any, ops: Sequence[Op]) -> int:
         await a.ask("multi", ((n.Op * len(ops))(*map(_native, ops)), len(ops)), revision, index,
                     writes=True)
     except ChubbyError as error:
-        error.failed_op = index.value if index.value < len(ops) else None
+        if index.value < len(ops):
+            error.failed_op = index.value
+            error.args = (f"{ops[index.value].path}: {error}",)
         raise
     for op in ops:
         if op.kind == n.OP_DELETE:

@@ -238,23 +238,24 @@ async def next_change(a: Attempt, path: str, after: int) -> int:
 
     With 0 it returns the present revision at once.
     """
-    return (await next_changes(a, path, after))[0]
+    while True:
+        after, names = await next_changes(a, path, after)
+        if names:
+            return after
 
 
 async def next_changes(a: Attempt, path: str, after: int) -> tuple[int, set[str]]:
-    """Also returns the children that have changed. The name "" stands for anything else."""
-    while True:
-        changes = n.Changes()
-        await a.ask("changes", (n.encode(path), 0, after), changes, waits=after != 0)
-        names = {"" if event[0].kind == n.EVENT_LOST else n.decode(event[0].name)
-                 for event in changes.events[:changes.count]}
-        revision = int(changes.revision)
-        lib.chubby_changes_free(changes)
-        if after == 0:
-            return max(revision, 1), {""}
-        if names:
-            return revision, names
-        after = revision
+    """Also returns the children that have changed. The name "" stands for anything else.
+
+    There are no names if nothing has changed for a minute.
+    """
+    changes = n.Changes()
+    await a.ask("changes", (n.encode(path), 0, after), changes, waits=after != 0)
+    names = {"" if event[0].kind == n.EVENT_LOST else n.decode(event[0].name)
+             for event in changes.events[:changes.count]}
+    revision = int(changes.revision)
+    lib.chubby_changes_free(changes)
+    return max(revision, 1), names if after != 0 else {""}
 
 
 async def contenders(a: Attempt, path: str) -> list[tuple[str, bool]]:

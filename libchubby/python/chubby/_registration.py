@@ -30,7 +30,8 @@ class BaseRegistration:
         self.path, self.value = arguments.path(path), arguments.text("value", value)
         self.name = arguments.text("name", name) or key_name(value)
         check_path(self.path)
-        if not 1 <= len(n.encode(value)) <= n.MEMBER_VALUE_MAX_BYTES:
+        data = n.encode(value)
+        if not 1 <= len(data) <= n.MEMBER_VALUE_MAX_BYTES or n.decode(data) != value:
             raise error_of(Code.INVALID_ARGUMENT, "A member's value is 1 byte to 16 KiB of UTF-8.")
         if "/" in self.name:
             raise error_of(Code.INVALID_PATH, "A member's name cannot contain \"/\": use "
@@ -119,14 +120,16 @@ class BaseRegistration:
         try:
             while True:
                 a.renew()
-                entry = self._entry
                 try:
+                    if self._entry is not None and self._entry.session is not a.session:
+                        self._close_entry()  # Only an open handle keeps the file for this session.
+                    entry = self._entry
                     await (self._publish(a) if entry is None else self._follow(a, entry))
                     is_failing = False
                 except Cancelled:
                     return
                 except ChubbyError as error:
-                    if entry is not None and (isinstance(error, NotFound) or not entry.is_open):
+                    if isinstance(error, NotFound):
                         self._close_entry()
                     if is_failing or a.is_cancelled:
                         await a.pause(RETRY_SECONDS)

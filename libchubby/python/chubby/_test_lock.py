@@ -26,12 +26,13 @@ class _Offline:
     is_safe = is_open = True
     why_lost = on_lost = _observer = _part_of = None
 
-    def __init__(self, path: str, attempt: Callable[[Any, float | None], Attempt]) -> None:
+    def __init__(self, path: str, token: int,
+                 attempt: Callable[[Any, float | None], Attempt]) -> None:
         self.path, self.session, self._whole_client = path, self, self
         self.grants: set[Grant] = set()
         self.ending: set[Grant] = set()
         self.held: dict[object, list[Grant]] = {}
-        self.token = 0
+        self.token = token - 1
         self._new_attempt = attempt
 
     def _for_path(self, _path: str) -> _Offline:
@@ -81,18 +82,18 @@ class _Losable:
 
 
 class TestLock(_Losable, Lock):
-    """A chubby.Lock that is granted at once, with the tokens 1, 2, … It excludes nobody."""
+    """A chubby.Lock that is granted at once, with tokens from `token` on. It excludes nobody."""
 
-    def __init__(self, path: Path = "/ls/local/test", *,
+    def __init__(self, path: Path = "/ls/local/test", token: int = 1, *,
                  on_lost: Callable[[Any], object] | None = None) -> None:
-        offline = _Offline(arguments.path(path), BlockingAttempt)
+        offline = _Offline(arguments.path(path), token, BlockingAttempt)
         super().__init__(cast(Any, offline), _OfflineSource(offline), on_lost)
 
 
 class AsyncTestLock(_Losable, aio.Lock):
     """The same for chubby.aio.Lock."""
 
-    def __init__(self, path: Path = "/ls/local/test", *,
+    def __init__(self, path: Path = "/ls/local/test", token: int = 1, *,
                  on_lost: Callable[[Any], object] | None = None) -> None:
-        offline = _Offline(arguments.path(path), LoopAttempt)
+        offline = _Offline(arguments.path(path), token, LoopAttempt)
         super().__init__(cast(Any, offline), _OfflineSource(offline), on_lost)

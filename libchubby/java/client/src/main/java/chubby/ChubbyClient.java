@@ -565,7 +565,7 @@ public final class ChubbyClient implements AutoCloseable {
      * @throws InterruptedException if the thread is interrupted
      */
     public Registration register(String path, String value) throws InterruptedException {
-        return register(path, Keys.nodeName(value), value);
+        return register(path, value, Keys.nodeName(value));
     }
 
     /**
@@ -573,14 +573,20 @@ public final class ChubbyClient implements AutoCloseable {
      * name and value share one entry. If the name has another value, this waits until it is gone.
      *
      * @param path the service's directory
-     * @param name the member's name
      * @param value usually an address; 1 byte to 16 KiB
+     * @param name the member's name
      * @return the registration; close it to withdraw the member
      * @throws InterruptedException if the thread is interrupted, which ends the wait
      */
-    public Registration register(String path, String name, String value)
+    public Registration register(String path, String value, String name)
             throws InterruptedException {
-        return new Registration(cellOf(path), lifecycle, Names.recipe(path), name, value).begin();
+        Registration registration =
+                new Registration(cellOf(path), lifecycle, Names.recipe(path), name, value);
+        try {
+            return registration.begin();
+        } catch (ChubbyException e) {
+            throw e.about(path);
+        }
     }
 
     /**
@@ -602,7 +608,12 @@ public final class ChubbyClient implements AutoCloseable {
      * @throws InterruptedException if the thread is interrupted
      */
     public Members watchMembers(String path) throws InterruptedException {
-        return new Members(cellOf(path), Names.recipe(path));
+        Cell cell = cellOf(Names.recipe(path));
+        try {
+            return new Members(cell, path);
+        } catch (ChubbyException e) {
+            throw e.about(path);
+        }
     }
 
     /**
@@ -622,7 +633,11 @@ public final class ChubbyClient implements AutoCloseable {
                     "all paths of a transaction must be in one cell");
         }
         Deadline deadline = cell.callDeadline();
-        return cell.inSession(session -> session.deletions.multi(requests, null, deadline));
+        try {
+            return cell.inSession(session -> session.deletions.multi(requests, null, deadline));
+        } catch (ChubbyException e) {
+            throw e.about(ops[e.failedOp().orElse(0)].path());
+        }
     }
 
     /**

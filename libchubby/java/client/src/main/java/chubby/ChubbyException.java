@@ -63,7 +63,16 @@ public final class ChubbyException extends RuntimeException {
 
     /** Returns the same failure with the stack of the calling thread. */
     ChubbyException here() {
-        ChubbyException copy = new ChubbyException(code, getMessage(), getCause());
+        return copyWith(getMessage());
+    }
+
+    /** Adds the path to a message of the cell that lacks it. */
+    ChubbyException about(String path) {
+        return getMessage().contains(path) ? this : copyWith(path + ": " + getMessage());
+    }
+
+    private ChubbyException copyWith(String message) {
+        ChubbyException copy = new ChubbyException(code, message, getCause());
         copy.failedOp = failedOp;
         return copy;
     }

@@ -143,7 +143,7 @@ final class Deletions {
     }
 
     private static void lose(Handle handle) {
-        handle.lose("this client deleted the lock's node");
+        handle.lose("this client asked to delete the lock's node");
     }
 
     boolean deleteIfUnused(String path, Deadline deadline) throws InterruptedException {

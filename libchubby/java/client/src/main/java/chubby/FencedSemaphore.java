@@ -76,6 +76,9 @@ public final class FencedSemaphore {
             if (observation != null) {
                 cell.run(() -> observation.failed(e.toString()));
             }
+            if (e instanceof ChubbyException refusal) {
+                throw refusal.about(path);
+            }
             throw e;
         } finally {
             inLine.release(isInLine ? 1 : 0);

@@ -34,6 +34,7 @@ import java.util.concurrent.TimeoutException;
 public final class Members {
     /** This keeps the first list from taking one round trip per member. */
     private static final int READS_AT_ONCE = 64;
+    private static final Duration RECHECK_TIME = Duration.ofSeconds(30);
     private static final Set<ErrorCode> NO_MEMBER =
             Set.of(ErrorCode.NOT_FOUND, ErrorCode.IS_DIRECTORY, ErrorCode.PERMISSION_DENIED);
 
@@ -45,6 +46,8 @@ public final class Members {
     /** These two describe what must still be read. They outlast timeouts and interrupts. */
     private final TreeSet<String> changed = new TreeSet<>();
     private boolean mustList = true;
+    /** An entry was unreadable, and no event reports that an ACL has changed. */
+    private boolean wasDenied;
     private boolean hasNews = true;
     private boolean isFailing;
     private volatile SortedMap<String, String> current;
@@ -92,7 +95,10 @@ public final class Members {
         do {
             try {
                 if (!mustList && changed.isEmpty()) {
-                    watch.await(deadline).forEach(this::note);
+                    Deadline recheck = Deadline.after(RECHECK_TIME);
+                    watch.await(recheck.leftNs() < deadline.leftNs() ? recheck : deadline)
+                            .forEach(this::note);
+                    mustList |= wasDenied;
                 }
                 boolean isNew = update(cell.callDeadline());
                 isFailing = false;
@@ -125,6 +131,7 @@ public final class Members {
     /** Reads only the files that may have changed. Returns whether there is a new list. */
     private boolean update(Deadline deadline) throws InterruptedException {
         if (mustList) {
+            wasDenied = false;
             cell.inSession(session -> compareListing(session, deadline));
             mustList = false;
         }
@@ -192,7 +199,7 @@ public final class Members {
         }
     }
 
-    private static Wire.ReadReply fileOf(CompletableFuture<ServerEnvelope> result,
+    private Wire.ReadReply fileOf(CompletableFuture<ServerEnvelope> result,
             Deadline deadline) throws InterruptedException, TimeoutException {
         try {
             return deadline.await(result).getRead();
@@ -200,6 +207,7 @@ public final class Members {
             if (!NO_MEMBER.contains(e.code())) {
                 throw e;
             }
+            wasDenied |= e.code() == ErrorCode.PERMISSION_DENIED;
             return Wire.ReadReply.getDefaultInstance();
         }
     }

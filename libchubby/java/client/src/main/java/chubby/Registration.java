@@ -53,6 +53,9 @@ public final class Registration implements AutoCloseable {
     }
 
     Registration begin() throws InterruptedException {
+        if (lifecycle.isClosing()) {
+            throw new ChubbyException(ErrorCode.CLOSED, "the client is stopping");
+        }
         publish();
         lifecycle.addListener(onStop);
         if (lifecycle.isClosing()) {
@@ -180,8 +183,9 @@ public final class Registration implements AutoCloseable {
             return null;
         }
         cell.watchedRegistrations++;
-        return entry.session.calls.start(Request.watch(path, after), (answer, failure) -> {
-            isFeedRefused = answer == null;
+        Session session = entry.session;
+        return session.calls.start(Request.watch(path, after), (answer, failure) -> {
+            isFeedRefused = answer == null && session.ended == null;
             after = answer == null ? after : Math.max(1, answer.getWatch().getRevision());
             news.release();
         });

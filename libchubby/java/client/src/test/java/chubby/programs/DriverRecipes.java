@@ -28,7 +28,7 @@ final class DriverRecipes {
                 case "register" -> {
                     Registration registration = words[3].equals("-")
                             ? client.register(words[2], words[4])
-                            : client.register(words[2], words[3], words[4]);
+                            : client.register(words[2], words[4], words[3]);
                     keep(id, "written", registration::close);
                 }
                 case "members" -> watch(id, client.watchMembers(words[2]));
