@@ -2,7 +2,7 @@
  * Internal header of cell/: the objects with their private parts, and what the files share.
  * nodes.h and locks.h declare the functions for nodes and for locks.
  *
- *   apply.c       the one entrance: guards, exactly-once, dispatch
+ *   entries/      the one entrance, and the table that describes each type of entry
  *   cell.c        makes and frees a cell
  *   successor.c   makes a new cell that takes the place of an earlier one
  *   index.c       the ordered trees
@@ -15,7 +15,6 @@
  *   compact_locks.c  stores an idle lock inside its node
  *   circles.c     finds the circle that a new waiter would close
  *   unfinished.c  index: the work that entries have left for ENTRY_CONTINUE
- *   entry_steps.c estimates the work of an entry
  *   history.c     notes ended holds, and removes the old ones; history.h has its other files
  *   results.c     exactly-once: the stored results of a session
  *   multi.c       several operations, all or none

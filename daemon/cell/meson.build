@@ -1,6 +1,6 @@
 cell_lib = static_library('cell',
-  files('acl.c', 'apply.c', 'cell.c', 'changed_paths.c', 'circles.c', 'compact_locks.c',
-        'delay_marks.c', 'digest.c', 'dirty.c', 'entry_steps.c', 'history.c', 'history_crowds.c',
+  files('acl.c', 'entries/apply.c', 'cell.c', 'entries/paths.c', 'circles.c', 'compact_locks.c',
+        'delay_marks.c', 'digest.c', 'dirty.c', 'entries/steps.c', 'history.c', 'history_crowds.c',
         'history_find.c', 'history_holds.c', 'history_pages.c', 'history_shares.c', 'index.c',
         'invariants.c', 'lineage_marks.c', 'load.c', 'load_children.c',
         'lock.c', 'lock_ops.c', 'lock_users.c', 'multi.c', 'node_ops.c', 'results.c', 'rows.c',
