@@ -178,6 +178,17 @@ enum entry_kind {
 	ENTRY_KIND_END,
 };
 
+/* What the table in entries/rules.c says about a type. */
+enum entry_trait {
+	ENTRY_NEEDS_SESSION = 1,
+	ENTRY_EPOCH_BOUND = 2,  /* It changes nothing in another epoch than its `guard_epoch`. */
+	ENTRY_CHANGES_DATA = 4, /* It may have waited for the readers of caches. */
+	ENTRY_BATCHED = 8,      /* Its `batch` limits its work. */
+	/* The master proposes it again if the log refuses it. Such an entry points to nothing but
+	 * the reason of a revocation. */
+	ENTRY_RETRIED = 16,
+};
+
 enum session_end_reason {
 	SESSION_END_CLOSED = 1, /* closed by the client: locks are free at once */
 	SESSION_END_EXPIRED,    /* its lease ran out: lock-delay applies */
@@ -424,6 +435,11 @@ struct entry {
 		struct claim_change claim;
 	};
 };
+
+bool entry_has(const struct entry *e, enum entry_trait trait);
+/* Copies an entry and all that it points to into one block, and returns the size of that block.
+ * `to` may be NULL. */
+size_t entry_copy(const struct entry *e, struct entry *to);
 
 /* Returns the request for a lock that an ACQUIRE or a NODE_CREATE contains, or NULL. The result
  * of the entry names the node. */

@@ -8,6 +8,7 @@
  *   index.c       the ordered trees
  *   tree.c        nodes by instance and by name; creating, unlinking, destroying them
  *   node_ops.c    what entries do to nodes
+ *   meta_ops.c    what entries do to the cell's own record
  *   lock.c        grants, queue, lock-delay: the mechanics
  *   lock_ops.c    what entries do to locks
  *   lock_users.c  index: which (session, handle) holds or awaits which lock
@@ -430,6 +431,11 @@ void digest_load(struct cell *c);
 void digest_remember(struct cell *c);
 
 enum error apply_digest(struct cell *c, const struct entry *e, struct result *r);
+
+/* ---- meta_ops.c ---- */
+enum error apply_epoch(struct cell *c, const struct entry *e, struct result *r);
+enum error apply_lease_raise(struct cell *c, const struct entry *e, struct result *r);
+enum error apply_cache_terms(struct cell *c, const struct entry *e, struct result *r);
 
 /* ---- dirty.c ------------------------------------------------------------------------------- */
 

@@ -440,3 +440,12 @@ uint64_t cell_node_count(const struct cell *c)
 {
 	return c->node_count;
 }
+
+struct bytes path_directory(struct bytes path)
+{
+	size_t size = path.size;
+
+	while (size > 1 && path.data[size - 1] != '/')
+		size--;
+	return (struct bytes){path.data, size > 1 ? size - 1 : size};
+}

@@ -1,16 +1,6 @@
 /* Proposals that the log has refused: the call is answered, or the entry is proposed again. */
 #include "master/master_internal.h"
 
-/* Returns whether such an entry is proposed again, with a call or without one. But for the
- * reason of a revocation they hold numbers only, so that a copy outlives the refusal. */
-static bool is_persistent(enum entry_kind kind)
-{
-	return kind == ENTRY_SESSION_END || kind == ENTRY_CANCEL || kind == ENTRY_RELEASE ||
-	       kind == ENTRY_REVOKE || kind == ENTRY_CLOSE || kind == ENTRY_NODE_REAP ||
-	       kind == ENTRY_LOCK_DELAY_END || kind == ENTRY_SESSION_UNMARK ||
-	       kind == ENTRY_CONTINUE;
-}
-
 static bool has_reason(const struct entry *e)
 {
 	return e->kind == ENTRY_REVOKE && e->revoke.reason.size > 0;
@@ -42,7 +32,7 @@ static void retry_later(struct master *m, const struct entry *e)
 {
 	uint32_t count = m->retry_count;
 
-	CHECK(is_persistent(e->kind));
+	CHECK(entry_has(e, ENTRY_RETRIED));
 	/* The array has room for the next power of two. */
 	if ((count & (count - 1)) == 0)
 		m->retries = mem_realloc_array(m->retries, count == 0 ? 1 : (size_t)count * 2,
@@ -63,7 +53,7 @@ static void retry_later(struct master *m, const struct entry *e)
 static bool is_retried(const struct master *m, const struct open_call *c, const struct entry *e,
 		       enum error error)
 {
-	if (!is_persistent(e->kind) || error == ERROR_NOT_MASTER)
+	if (!entry_has(e, ENTRY_RETRIED) || error == ERROR_NOT_MASTER)
 		return false;
 	if (c == NULL || c->kind == MESSAGE_CLOSE) /* Close never fails, and leaves nothing held */
 		return true;

@@ -13,11 +13,7 @@
  * After EPOCH_CHANGED, UNAVAILABLE and MALFORMED no result is stored: the request may come again
  * and be applied.
  */
-#include "cell/claims/claims_internal.h"
-#include "cell/znodes/znodes.h"
-#include "cell/nodes.h"
-#include "cell/locks.h"
-#include "cell/space/space.h"
+#include "cell/entries/entries.h"
 
 #include "base/check.h"
 
@@ -25,108 +21,11 @@
 
 #define CLOCK_BACK_MS 5000
 
-struct entry_rule {
-	enum error (*apply)(struct cell *c, const struct entry *e, struct result *r);
-	bool needs_session;
-	bool epoch_bound; /* always bound; is_epoch_bound() decides for the others */
-	bool changes_data;
-};
-
-static enum error apply_epoch(struct cell *c, const struct entry *e, struct result *r)
-{
-	const struct revision least = cell_revision_at(c, e->epoch.clock_unix_ms);
-	const uint64_t skipped = least.n > c->meta.revision.n ? least.n - c->meta.revision.n : 0;
-	struct effect *f;
-
-	(void)r;
-	c->meta.revision.n += skipped;
-	c->meta.epoch.n++;
-	c->meta.master = e->epoch.master;
-	c->meta.master_ballot = e->epoch.ballot;
-	if (c->meta.format >= CELL_FORMAT_EPOCH_BEGAN)
-		c->meta.epoch_began = c->meta.revision;
-	f = effect_add(c, EFFECT_EPOCH);
-	f->revision = c->meta.revision;
-	f->skipped = skipped;
-	return ERROR_OK;
-}
-
-static enum error apply_lease_raise(struct cell *c, const struct entry *e, struct result *r)
-{
-	int64_t lease_ns = session_clamp_lease(e->lease_raise.lease_ns);
-
-	(void)r;
-	if (e->lease_raise.lease_ns <= 0)
-		return ERROR_MALFORMED;
-	if (lease_ns > c->meta.longest_lease_ns)
-		c->meta.longest_lease_ns = lease_ns;
-	return ERROR_OK;
-}
-
-uint32_t cached_names_bit(struct bytes directory)
-{
-	return (uint32_t)(bytes_hash(directory) % (8 * (uint64_t)CELL_CACHED_NAMES_BYTES));
-}
-
-bool cache_terms_are_sound(const struct cache_terms *t)
-{
-	return t->lease_ns >= 0 && t->lease_ns <= CELL_CACHE_LEASE_MAX_NS &&
-	       (t->names.size == 0 || t->names.size == CELL_CACHED_NAMES_BYTES);
-}
-
-static enum error apply_cache_terms(struct cell *c, const struct entry *e, struct result *r)
-{
-	(void)r;
-	if (!cache_terms_are_sound(&e->cache_terms))
-		return ERROR_MALFORMED;
-	c->meta.cache.lease_ns = e->cache_terms.lease_ns;
-	owned_free(&c->meta.cache.names);
-	c->meta.cache.names = owned_copy(e->cache_terms.names);
-	return ERROR_OK;
-}
-
-static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
-	[ENTRY_EPOCH] = {.apply = apply_epoch},
-	[ENTRY_SESSION_CREATE] = {.apply = apply_session_create},
-	[ENTRY_SESSION_END] = {.apply = apply_session_end, .needs_session = true},
-	[ENTRY_NODE_CREATE] = {.apply = apply_node_create, .changes_data = true},
-	[ENTRY_NODE_DELETE] = {.apply = apply_node_delete, .changes_data = true},
-	[ENTRY_PRUNE] = {.apply = apply_prune, .changes_data = true},
-	[ENTRY_NODE_WRITE] = {.apply = apply_node_write, .changes_data = true},
-	[ENTRY_NODE_SET_ACL] = {.apply = apply_node_set_acl, .changes_data = true},
-	[ENTRY_KEEP] = {.apply = apply_keep, .needs_session = true},
-	[ENTRY_CLOSE] = {.apply = apply_close, .needs_session = true},
-	[ENTRY_NODE_REAP] = {.apply = apply_node_reap, .changes_data = true},
-	[ENTRY_ACQUIRE] = {.apply = apply_acquire, .needs_session = true},
-	[ENTRY_RELEASE] = {.apply = apply_release, .needs_session = true},
-	[ENTRY_CANCEL] = {.apply = apply_cancel, .needs_session = true},
-	[ENTRY_LOCK_DELAY_END] = {.apply = apply_lock_delay_end, .epoch_bound = true},
-	[ENTRY_REVOKE] = {.apply = apply_revoke},
-	[ENTRY_MULTI] = {.apply = apply_multi, .changes_data = true},
-	[ENTRY_SESSION_MARK] = {.apply = apply_session_mark, .epoch_bound = true},
-	[ENTRY_SESSION_UNMARK] = {.apply = apply_session_unmark, .needs_session = true},
-	[ENTRY_SESSION_CACHES] = {.apply = apply_session_caches, .needs_session = true},
-	[ENTRY_LEASE_RAISE] = {.apply = apply_lease_raise},
-	[ENTRY_DIGEST] = {.apply = apply_digest},
-	[ENTRY_CACHE_TERMS] = {.apply = apply_cache_terms, .epoch_bound = true},
-	[ENTRY_HISTORY_LIMITS] = {.apply = apply_history_limits},
-	[ENTRY_CONTINUE] = {.apply = apply_continue},
-	[ENTRY_SESSION_CACHE_END] = {.apply = apply_session_caches, .needs_session = true},
-	[ENTRY_VISIT] = {.apply = apply_visit, .epoch_bound = true},
-	[ENTRY_CHANGE] = {.apply = apply_change, .needs_session = true, .epoch_bound = true},
-	[ENTRY_CAPACITY] = {.apply = apply_capacity},
-	[ENTRY_QUOTA] = {.apply = apply_quota},
-	[ENTRY_CLAIM] = {.apply = apply_claim_entry, .epoch_bound = true},
-	[ENTRY_EXTEND] = {.apply = apply_claim_entry, .epoch_bound = true},
-	[ENTRY_UNCLAIM] = {.apply = apply_claim_entry, .epoch_bound = true},
-	[ENTRY_CLAIM_CLOCK] = {.apply = apply_claim_entry, .epoch_bound = true},
-};
-
 static bool is_well_formed(const struct entry *e)
 {
 	if ((unsigned)e->kind >= ENTRY_KIND_END || entry_rules[e->kind].apply == NULL)
 		return false;
-	return e->session.n != 0 || !entry_rules[e->kind].needs_session;
+	return e->session.n != 0 || !entry_has(e, ENTRY_NEEDS_SESSION);
 }
 
 static bool is_epoch_bound(const struct entry *e)
@@ -136,7 +35,7 @@ static bool is_epoch_bound(const struct entry *e)
 		       e->session_end.reason == SESSION_END_IDLE;
 	if (e->kind == ENTRY_CANCEL)
 		return e->cancel.expired;
-	return entry_rules[e->kind].epoch_bound;
+	return entry_has(e, ENTRY_EPOCH_BOUND);
 }
 
 /* Returns whether the entry may have waited for the readers of caches, or behind one that did. */
@@ -144,8 +43,8 @@ static bool concerns_caches(const struct entry *e)
 {
 	if (e->kind == ENTRY_SESSION_END)
 		return e->session_end.reason == SESSION_END_REVOKED;
-	return entry_rules[e->kind].changes_data ||
-	       (entry_rules[e->kind].needs_session && e->number != 0);
+	return entry_has(e, ENTRY_CHANGES_DATA) ||
+	       (entry_has(e, ENTRY_NEEDS_SESSION) && e->number != 0);
 }
 
 /* Returns whether the entry is of another epoch. Any entry may be bound to an epoch. */

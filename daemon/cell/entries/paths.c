@@ -3,16 +3,7 @@
  * proposed, so they depend on nothing that earlier entries can still change: a node keeps its path
  * for life, and generations only rise.
  */
-#include "cell/cell_internal.h"
-
-struct bytes path_directory(struct bytes path)
-{
-	size_t size = path.size;
-
-	while (size > 1 && path.data[size - 1] != '/')
-		size--;
-	return (struct bytes){path.data, size > 1 ? size - 1 : size};
-}
+#include "cell/entries/entries.h"
 
 static void add(struct changed_paths *out, struct bytes path, enum path_change change)
 {
@@ -43,7 +34,7 @@ static const struct node *target(const struct cell *c, uint64_t instance, uint64
 	return expected < (of_acl ? n->acl_generation : n->contents_generation) ? NULL : n;
 }
 
-static void add_multi(const struct cell *c, const struct entry *e, struct changed_paths *out)
+void paths_of_multi(const struct cell *c, const struct entry *e, struct changed_paths *out)
 {
 	for (uint32_t i = 0; i < e->multi.count && i < MULTI_OPS_MAX; i++) {
 		const struct multi_op *op = &e->multi.ops[i];
@@ -61,7 +52,7 @@ static void add_multi(const struct cell *c, const struct entry *e, struct change
 	}
 }
 
-static void add_pruned(const struct cell *c, const struct entry *e, struct changed_paths *out)
+void paths_of_prune(const struct cell *c, const struct entry *e, struct changed_paths *out)
 {
 	for (uint32_t i = 0; i < e->prune.count && i < PRUNE_NODES_MAX; i++) {
 		const struct node *n = cell_node(c, e->prune.instances[i]);
@@ -71,35 +62,66 @@ static void add_pruned(const struct cell *c, const struct entry *e, struct chang
 	}
 }
 
-void cell_changed_paths(const struct cell *c, const struct entry *e,
-			struct changed_paths *ret_paths)
+void paths_of_node_create(const struct cell *c, const struct entry *e, struct changed_paths *out)
 {
-	const bool reaps = e->kind == ENTRY_NODE_REAP || (e->kind == ENTRY_CLOSE && e->keep.reaps);
-	const struct node *n = NULL;
+	(void)c;
+	if (!e->node_create.must_exist)
+		add_created(out, e->node_create.path, false);
+}
 
-	ret_paths->count = 0;
-	if (e->kind == ENTRY_NODE_CREATE && !e->node_create.must_exist)
-		add_created(ret_paths, e->node_create.path, false);
-	else if (e->kind == ENTRY_CLAIM && e->claim.creates)
-		add_created(ret_paths, e->claim.path, false);
-	else if (e->kind == ENTRY_UNCLAIM && e->claim.reaps)
-		add_deleted(ret_paths, e->claim.path);
-	else if (e->kind == ENTRY_MULTI)
-		add_multi(c, e, ret_paths);
-	else if (e->kind == ENTRY_PRUNE)
-		add_pruned(c, e, ret_paths);
-	else if (e->kind == ENTRY_NODE_WRITE)
-		n = target(c, e->node_write.instance, e->node_write.expected_generation, false);
-	else if (e->kind == ENTRY_NODE_SET_ACL)
-		n = target(c, e->node_set_acl.instance, e->node_set_acl.expected_generation, true);
-	else if (e->kind == ENTRY_NODE_DELETE)
-		n = target(c, e->node_delete.instance, e->node_delete.expected_generation, false);
-	else if (reaps)
-		n = cell_node(c, e->keep.instance);
-	if (n != NULL && (e->kind == ENTRY_NODE_DELETE || reaps))
-		add_deleted(ret_paths, n->path);
-	else if (n != NULL)
-		add(ret_paths, n->path, PATH_CHANGED);
+void paths_of_node_write(const struct cell *c, const struct entry *e, struct changed_paths *out)
+{
+	const struct node *n = target(c, e->node_write.instance, e->node_write.expected_generation,
+				      false);
+
+	if (n != NULL)
+		add(out, n->path, PATH_CHANGED);
+}
+
+void paths_of_set_acl(const struct cell *c, const struct entry *e, struct changed_paths *out)
+{
+	const struct node *n = target(c, e->node_set_acl.instance,
+				      e->node_set_acl.expected_generation, true);
+
+	if (n != NULL)
+		add(out, n->path, PATH_CHANGED);
+}
+
+void paths_of_node_delete(const struct cell *c, const struct entry *e, struct changed_paths *out)
+{
+	const struct node *n = target(c, e->node_delete.instance,
+				      e->node_delete.expected_generation, false);
+
+	if (n != NULL)
+		add_deleted(out, n->path);
+}
+
+void paths_of_reap(const struct cell *c, const struct entry *e, struct changed_paths *out)
+{
+	const struct node *n = cell_node(c, e->keep.instance);
+
+	if (n != NULL)
+		add_deleted(out, n->path);
+}
+
+void paths_of_close(const struct cell *c, const struct entry *e, struct changed_paths *out)
+{
+	if (e->keep.reaps)
+		paths_of_reap(c, e, out);
+}
+
+void paths_of_claim(const struct cell *c, const struct entry *e, struct changed_paths *out)
+{
+	(void)c;
+	if (e->claim.creates)
+		add_created(out, e->claim.path, false);
+}
+
+void paths_of_unclaim(const struct cell *c, const struct entry *e, struct changed_paths *out)
+{
+	(void)c;
+	if (e->claim.reaps)
+		add_deleted(out, e->claim.path);
 }
 
 bool path_may_be_numbered(struct bytes path)

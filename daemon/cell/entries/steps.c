@@ -4,10 +4,7 @@
  * The estimate reads the state before the entries that are still under way. So it may be too low,
  * and only the `batch` of the entry bounds the steps that can be divided.
  */
-#include "cell/claims/claims_internal.h"
-#include "cell/znodes/znodes.h"
-#include "cell/nodes.h"
-#include "cell/locks.h"
+#include "cell/entries/entries.h"
 
 /* A path of this size has up to 16 components, each of which is looked up. */
 #define PATH_BYTES_OF_A_STEP 32
@@ -99,7 +96,7 @@ static void add_session_end(const struct cell *c, struct session_id id, struct e
 	steps->divisible += steps->fixed;
 }
 
-static void add_multi(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+void steps_of_multi(const struct cell *c, const struct entry *e, struct entry_steps *steps)
 {
 	for (uint32_t i = 0; i < e->multi.count; i++) {
 		const struct multi_op *op = &e->multi.ops[i];
@@ -116,14 +113,15 @@ static void add_multi(const struct cell *c, const struct entry *e, struct entry_
 	}
 }
 
-static void add_prune(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+void steps_of_prune(const struct cell *c, const struct entry *e, struct entry_steps *steps)
 {
 	steps->fixed += 2 * e->prune.count; /* a node and its lock */
 	for (uint32_t i = 0; i < e->prune.count; i++)
 		add_path(cell_node(c, e->prune.instances[i]), steps);
+	steps->fixed += e->prune.znode_root != 0 ? ZNODE_PURGE_STEPS : 0;
 }
 
-static void add_change(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+void steps_of_change(const struct cell *c, const struct entry *e, struct entry_steps *steps)
 {
 	const struct node *root = cell_node(c, e->change.root);
 
@@ -160,22 +158,21 @@ static void add_absent_waiters(const struct node *n, struct entry_steps *steps)
 		steps->fixed += moving_steps(n->lock->absent_count);
 }
 
-static struct entry_steps claim_steps(const struct cell *c, const struct entry *e)
+void steps_of_claim(const struct cell *c, const struct entry *e, struct entry_steps *steps)
 {
-	struct entry_steps steps = {.fixed = (uint32_t)e->claim.path.size / PATH_BYTES_OF_A_STEP};
 	const struct session *s = NULL;
 
+	steps->fixed = (uint32_t)e->claim.path.size / PATH_BYTES_OF_A_STEP;
 	if (e->kind == ENTRY_CLAIM_CLOCK)
-		steps.divisible = at_most_a_batch(at_most_a_batch(e->claim.expire_count) *
-							  CLAIM_END_STEPS +
-						  e->claim.absent_count * CLAIM_END_STEPS);
+		steps->divisible = at_most_a_batch(at_most_a_batch(e->claim.expire_count) *
+							   CLAIM_END_STEPS +
+						   e->claim.absent_count * CLAIM_END_STEPS);
 	if (e->kind == ENTRY_CLAIM)
-		add_absent_waiters(cell_node_at(c, e->claim.path), &steps);
+		add_absent_waiters(cell_node_at(c, e->claim.path), steps);
 	if (e->kind == ENTRY_UNCLAIM)
 		s = claim_named(c, cell_node_at(c, e->claim.path), &e->claim);
 	if (s != NULL)
-		add_user_leaves(lock_user_find(c, s->id, s->claim->instance, CLAIM_HANDLE), &steps);
-	return steps;
+		add_user_leaves(lock_user_find(c, s->id, s->claim->instance, CLAIM_HANDLE), steps);
 }
 
 /* Each waiter that a search finds takes two of its steps, and leads to its outer sessions. */
@@ -189,86 +186,108 @@ static uint32_t search_steps(const struct cell *c)
 	return CIRCLE_STEPS_MAX / LOOKUPS_OF_A_STEP + outer / OUTER_SESSIONS_OF_A_STEP;
 }
 
-struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
+void steps_of_session_end(const struct cell *c, const struct entry *e, struct entry_steps *steps)
 {
-	struct entry_steps steps = {0};
-	const struct node *n;
+	add_session_end(c, e->session, steps);
+}
 
-	switch (e->kind) {
-	case ENTRY_SESSION_END:
-		add_session_end(c, e->session, &steps);
-		break;
-	case ENTRY_NODE_CREATE:
-		steps.fixed = (uint32_t)e->node_create.path.size / PATH_BYTES_OF_A_STEP;
-		if (e->node_create.ephemeral || !e->node_create.exclusive)
-			add_keepers_move(cell_node_at(c, e->node_create.path), &steps);
-		if (e->node_create.acquire.refuse_deadlock)
-			steps.fixed += search_steps(c);
-		break;
-	case ENTRY_NODE_DELETE:
-	case ENTRY_NODE_REAP:
-		n = cell_node(c, e->kind == ENTRY_NODE_REAP ? e->keep.instance
-							    : e->node_delete.instance);
-		add_path(n, &steps);
-		add_deletion(n, e->session, &steps);
-		break;
-	case ENTRY_NODE_WRITE:
-		add_path(cell_node(c, e->node_write.instance), &steps);
-		break;
-	case ENTRY_CLOSE:
-		if (e->keep.reaps)
-			add_path(cell_node(c, e->keep.instance), &steps);
-		add_user_leaves(lock_user_find(c, e->session, e->keep.instance, e->keep.handle),
-				&steps);
-		/* fall through */
-	case ENTRY_KEEP:
-		add_keepers_move(cell_node(c, e->keep.instance), &steps);
-		break;
-	case ENTRY_ACQUIRE:
-		if (e->acquire.refuse_deadlock && !e->acquire.probe)
-			steps.fixed = search_steps(c);
-		break;
-	case ENTRY_RELEASE:
-		add_user_leaves(lock_user_find(c, e->session, e->release.instance,
-					       e->release.handle),
-				&steps);
-		break;
-	case ENTRY_CANCEL:
-		add_user_leaves(lock_user_find(c, e->session, e->cancel.instance, e->cancel.handle),
-				&steps);
-		break;
-	case ENTRY_LOCK_DELAY_END:
-		n = cell_node(c, e->lock_delay_end.instance);
-		if (n != NULL && n->lock != NULL)
-			add_grants(n->lock, &steps);
-		break;
-	case ENTRY_REVOKE:
-		add_revocation(cell_node(c, e->revoke.instance), e->revoke.grant, &steps);
-		break;
-	case ENTRY_PRUNE:
-		add_prune(c, e, &steps);
-		steps.fixed += e->prune.znode_root != 0 ? ZNODE_PURGE_STEPS : 0;
-		break;
-	case ENTRY_MULTI:
-		add_multi(c, e, &steps);
-		break;
-	case ENTRY_CHANGE:
-		add_change(c, e, &steps);
-		break;
-	case ENTRY_SESSION_MARK:
-		steps.fixed = e->session_mark.count / MARKS_OF_A_STEP;
-		break;
-	case ENTRY_HISTORY_LIMITS:
-		steps.fixed = CELL_BATCH_MAX;
-		break;
-	case ENTRY_QUOTA: /* it moves the table of quotas */
-		steps.fixed = 8;
-		break;
-	case ENTRY_CONTINUE:
-		steps.divisible = CELL_BATCH_MAX;
-		break;
-	default:
-		return entry_is_of_claims(e) ? claim_steps(c, e) : steps;
-	}
-	return steps;
+void steps_of_node_create(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	steps->fixed = (uint32_t)e->node_create.path.size / PATH_BYTES_OF_A_STEP;
+	if (e->node_create.ephemeral || !e->node_create.exclusive)
+		add_keepers_move(cell_node_at(c, e->node_create.path), steps);
+	if (e->node_create.acquire.refuse_deadlock)
+		steps->fixed += search_steps(c);
+}
+
+void steps_of_node_delete(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	const struct node *n = cell_node(c, e->node_delete.instance);
+
+	add_path(n, steps);
+	add_deletion(n, e->session, steps);
+}
+
+void steps_of_reap(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	const struct node *n = cell_node(c, e->keep.instance);
+
+	add_path(n, steps);
+	add_deletion(n, e->session, steps);
+}
+
+void steps_of_node_write(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	add_path(cell_node(c, e->node_write.instance), steps);
+}
+
+void steps_of_keep(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	add_keepers_move(cell_node(c, e->keep.instance), steps);
+}
+
+void steps_of_close(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	if (e->keep.reaps)
+		add_path(cell_node(c, e->keep.instance), steps);
+	add_user_leaves(lock_user_find(c, e->session, e->keep.instance, e->keep.handle), steps);
+	steps_of_keep(c, e, steps);
+}
+
+void steps_of_acquire(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	if (e->acquire.refuse_deadlock && !e->acquire.probe)
+		steps->fixed = search_steps(c);
+}
+
+void steps_of_release(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	add_user_leaves(lock_user_find(c, e->session, e->release.instance, e->release.handle),
+			steps);
+}
+
+void steps_of_cancel(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	add_user_leaves(lock_user_find(c, e->session, e->cancel.instance, e->cancel.handle), steps);
+}
+
+void steps_of_lock_delay_end(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	const struct node *n = cell_node(c, e->lock_delay_end.instance);
+
+	if (n != NULL && n->lock != NULL)
+		add_grants(n->lock, steps);
+}
+
+void steps_of_revoke(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	add_revocation(cell_node(c, e->revoke.instance), e->revoke.grant, steps);
+}
+
+void steps_of_session_mark(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	(void)c;
+	steps->fixed = e->session_mark.count / MARKS_OF_A_STEP;
+}
+
+void steps_of_history_limits(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	(void)c;
+	(void)e;
+	steps->fixed = CELL_BATCH_MAX;
+}
+
+/* The entry moves the table of quotas. */
+void steps_of_quota(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	(void)c;
+	(void)e;
+	steps->fixed = 8;
+}
+
+void steps_of_continue(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	(void)c;
+	(void)e;
+	steps->divisible = CELL_BATCH_MAX;
 }

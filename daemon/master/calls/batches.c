@@ -13,30 +13,6 @@
 /* Objects of the master that are freed in the time of a step. */
 #define OBJECTS_OF_A_STEP 16u
 
-static bool takes_a_batch(enum entry_kind kind)
-{
-	switch (kind) {
-	case ENTRY_SESSION_END:
-	case ENTRY_NODE_DELETE:
-	case ENTRY_CLOSE:
-	case ENTRY_ACQUIRE:
-	case ENTRY_RELEASE:
-	case ENTRY_CANCEL:
-	case ENTRY_LOCK_DELAY_END:
-	case ENTRY_REVOKE:
-	case ENTRY_MULTI:
-	case ENTRY_CONTINUE:
-	case ENTRY_CHANGE:
-	case ENTRY_CLAIM:
-	case ENTRY_EXTEND:
-	case ENTRY_UNCLAIM:
-	case ENTRY_CLAIM_CLOCK:
-		return true;
-	default:
-		return false;
-	}
-}
-
 /* Requests that need large batches share one, so that a crowd of them delays no other request. */
 static bool has_large_batch(const struct entry *e)
 {
@@ -111,7 +87,7 @@ void batch_assign(struct master *m, struct entry *e, uint32_t access_steps)
 {
 	const struct entry_steps steps = cell_entry_steps(m->cell, e);
 
-	if ((takes_a_batch(e->kind) || entry_acquisition(e) != NULL) &&
+	if ((entry_has(e, ENTRY_BATCHED) || entry_acquisition(e) != NULL) &&
 	    cell_meta(m->cell)->format >= CELL_FORMAT_BATCHES)
 		e->batch = batch_for(m, e, steps.divisible);
 	e->ends_guests_atomically = cell_meta(m->cell)->format >= CELL_FORMAT_PARTS &&

@@ -1,4 +1,5 @@
 /* Commands and rows: what is written is what is read, and nothing else is understood. */
+#include "base/check.h"
 #include "codec/codec.h"
 #include "codec/tables.h"
 
@@ -11,6 +12,8 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 /* cmocka wants the headers above before it. */
 #include <cmocka.h>
 
@@ -134,6 +137,39 @@ static void entries_are_read_as_written(void **state)
 					 ERROR_OK);
 			assert_int_equal(back.kind, kind);
 			assert_same(&codec_entry, &e, &back);
+		}
+	}
+	setting_release(&s);
+}
+
+/* The random entry has every field that the log stores, so a pointer that is not copied shows. */
+static void a_copy_outlives_its_entry(void **state)
+{
+	struct setting s;
+
+	setting_init(&s, 32);
+	for (enum entry_kind kind = ENTRY_EPOCH; kind < ENTRY_KIND_END; kind++) {
+		for (int i = 0; i < ROUNDS; i++, setting_next(&s)) {
+			struct entry e = {.kind = kind}, borrowed, *copy;
+			struct arena parts;
+			uint8_t *encoded;
+			size_t size;
+
+			fill(&s.rng, &s.arena, &codec_entry, (uint8_t *)&e);
+			assert_int_equal(codec_encode_entry(&e, &s.out), ERROR_OK);
+			size = buffer_view(&s.out).size;
+			encoded = mem_dup(buffer_view(&s.out).data, size);
+			arena_init(&parts, (size_t)64 << 20);
+			assert_int_equal(codec_decode_entry((struct bytes){encoded, size}, &parts,
+							    &borrowed),
+					 ERROR_OK);
+			copy = mem_alloc(entry_copy(&borrowed, NULL));
+			(void)entry_copy(&borrowed, copy);
+			memset(encoded, 0xa5, size);
+			arena_release(&parts);
+			assert_same(&codec_entry, &e, copy);
+			free(copy);
+			free(encoded);
 		}
 	}
 	setting_release(&s);
@@ -509,6 +545,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(tables_agree_with_the_proto_files),
 		cmocka_unit_test(entries_are_read_as_written),
+		cmocka_unit_test(a_copy_outlives_its_entry),
 		cmocka_unit_test(strange_entries_are_refused),
 		cmocka_unit_test(unreadable_entries_are_not_written),
 		cmocka_unit_test(damaged_entries_do_no_harm),
