@@ -7,17 +7,22 @@
  * each call takes master_output(): replies, pushes, and entries to propose.
  *
  * A request passes dispatch.c to the handler in its row of methods.c. A change then goes to
- * propose_in_order() in cache/changes.c: there a write waits until no client can read an old copy
- * from its cache. When its entry is applied, failover.c answers the call.
+ * propose_in_order() in proposals/propose.c: there a write waits until no client can read an old
+ * copy from its cache. When its entry is applied, applied.c answers the call.
  *
  * Each folder has a header of its name, and calls only the folders after it:
- *   guests/    the methods of gateways        watch/   events for clients
- *   space/     the capacity, directory quotas
- *   claims/    locks with a time to live
- *   requests/  the other handlers             cache/   copies that clients keep; proposals
- *   lines/     waiters for slots and jobs
- *   locks/     lock-delays, limited waits     access/  ACLs and roles
- *   sessions/  leases, handles, lost locks    calls/   open calls, quotas, audit, the output
+ *   guests/     the methods of gateways
+ *   space/      the capacity, and directory quotas
+ *   claims/     locks with a time to live
+ *   requests/   the other handlers
+ *   lines/      waiters for slots and jobs
+ *   locks/      lock-delays, and limited waits
+ *   sessions/   leases, handles and lost locks
+ *   watch/      events for clients
+ *   cache/      copies that clients keep
+ *   proposals/  admission, pacing and batches; it also asks cache/ for the readers of a path
+ *   access/     ACLs and roles
+ *   calls/      open calls, quotas, the audit log and the output
  *
  * Vocabulary
  *   call          one request, answered exactly once
@@ -100,7 +105,7 @@
 /* Closed handle numbers of this epoch that each session remembers, to tell them from new ones. */
 #define MASTER_CLOSED_REMEMBERED_MAX 256
 #define MASTER_PENDING_MAX 20000
-/* Further pending calls, for callers that have no other: see calls/admission.c. */
+/* Further pending calls, for callers that have no other: see proposals/admission.c. */
 #define MASTER_PENDING_RESERVE 10000
 #define MASTER_HELD_MAX 400000
 /* Lost locks of which sessions without a stream are still to hear: see sessions/lost_locks.c. */

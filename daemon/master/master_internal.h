@@ -13,6 +13,7 @@
 #include "master/guests/guests.h"
 #include "master/lines/lines.h"
 #include "master/locks/locks.h"
+#include "master/proposals/proposals.h"
 #include "master/requests/requests.h"
 #include "master/sessions/backlog.h"
 #include "master/sessions/sessions.h"
@@ -230,7 +231,9 @@ void find_master_answer_waiting(struct master *m, const struct moment *at);
 void find_master_timeout(struct master *m, const struct moment *at);
 void not_master(struct master *m, struct call_id call, enum message_kind kind);
 
-/* ---- failover.c: a mastership begins and ends; entries are applied */
+/* ---- applied.c: what follows from applied entries */
+/* Proposes to continue the work that the cell has left unfinished. `applied` may be NULL. */
+void batches_continue(struct master *m, const struct moment *at, const struct entry *applied);
 /* Checks the ephemeral nodes above `after` again, and deletes those without keepers. */
 void reap_from(struct master *m, uint64_t after);
 void reap_continue(struct master *m, const struct moment *at);

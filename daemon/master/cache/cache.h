@@ -12,8 +12,8 @@
 #define CHUBBY_MASTER_CACHE_H
 
 #include "base/table.h"
-#include "master/cache/feeds.h"
-#include "master/cache/pacing.h"
+#include "master/proposals/feeds.h"
+#include "master/proposals/pacing.h"
 #include "master/master.h"
 
 #define CACHE_NAME_BITS (8u * CELL_CACHED_NAMES_BYTES)
@@ -100,36 +100,6 @@ struct master_cache {
 
 	uint64_t leases_given, changes_waited; /* since the start of the replica */
 };
-
-/* ---- changes.c: every proposal passes here, and a write waits here for its readers */
-/* Fills in origin and wall time, queues the entry, and returns its number. A change may have to
- * wait for readers first. */
-uint64_t propose(struct master *m, const struct moment *at, struct entry *e);
-/* Does the same behind the entries of the session that wait; `session` may be NULL. */
-uint64_t propose_in_order(struct master *m, const struct moment *at, struct entry *e,
-			  struct lease *session);
-/* Returns whether the list of entries that wait for readers has reached its limit. */
-bool changes_are_full(const struct master *m);
-/* Cancels the waiting Claim entries of a claim, so that its release does not overtake them. */
-void changes_withdraw_claim(struct master *m, const struct moment *at,
-			    const struct claim_change *claim);
-/* Returns whether the entry may be given to propose_in_order(); otherwise answers the call. */
-bool change_has_room(struct master *m, struct inbound *in, const struct entry *e);
-/* Returns whether a guest's Change is subject to pacing and back-pressure. If so, the guest is its
- * session in propose_in_order(). */
-bool guest_change_is_paced(struct master *m, const struct lease *guest, const struct entry *e);
-/* As change_has_room(), for an entry that gives something back and that no other limit refuses. */
-bool release_has_room(struct master *m, struct inbound *in, const struct entry *e);
-/* Returns whether the entry might wait for readers, or behind an entry of its session. */
-bool change_may_wait(const struct master *m, const struct inbound *in, const struct entry *e);
-void change_decided(struct master *m, const struct moment *at, const struct entry *e);
-/* Returns whether the node may be gone before the log comes to the session's next entry. */
-bool deletion_may_come_first(const struct master *m, const struct lease *l, struct bytes path);
-/* Says that entries which wait may go on. */
-void changes_may_go_on(struct master *m);
-/* Proposes those that need not wait any more. */
-void changes_go_on(struct master *m, const struct moment *at);
-void changes_forget(struct master *m, const struct moment *at);
 
 /* ---- readers.c: which session may have a copy of which path; invalidations */
 /* Return whether the caller may keep the answer about a node, or about a path without one. If so,

@@ -247,21 +247,6 @@ struct wire_grant grant_of(struct master *m, uint64_t instance, enum lock_mode m
 			   struct grant grant, struct revision token, uint64_t generation);
 void output_release(struct master *m);
 
-/* ---- batches.c: how much work an entry may do, and a slot */
-/* Sets the batch and the weight of an entry that goes to the log now; see rights_steps(). */
-void batch_assign(struct master *m, struct entry *e, uint32_t access_steps);
-/* Takes an entry of this mastership that was applied, or refused by the log. */
-void batch_decided(struct batches *b, const struct entry *e);
-
-/* ---- admission.c: which changes a busy master takes */
-/* Returns the state of the caller that asks for this entry. */
-struct admission *admission_of(struct master *m, const struct inbound *in, const struct entry *e);
-/* Returns whether the caller's latest change has been decided. */
-bool admission_is_idle(const struct admission *a, struct calls *calls);
-/* Returns whether that caller may have one more pending call. */
-bool admission_has_room(const struct admission *a, struct calls *calls, uint32_t limit,
-			bool is_of_gateway);
-
 /* ---- quota.c: limits for each client */
 /* Counts the session for that client from now on. Does nothing if it counts for one already. */
 void quota_bind(struct master *m, struct lease *l, struct bytes principal, struct bytes from);

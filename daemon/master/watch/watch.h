@@ -2,7 +2,7 @@
 #ifndef CHUBBY_MASTER_WATCH_H
 #define CHUBBY_MASTER_WATCH_H
 
-#include "master/cache/feeds.h"
+#include "master/proposals/feeds.h"
 #include "master/calls/calls.h"
 #include "master/watch/changes.h"
 

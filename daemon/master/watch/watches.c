@@ -22,7 +22,7 @@
  *
  * A session is behind when its client has to say that the pushes arrive before it gets more. It
  * keeps its own cursor then, and the rounds pass it by. The feed of a gateway has a sliding window
- * instead of this stop-and-wait rule (cache/feeds.h).
+ * instead of this stop-and-wait rule (proposals/feeds.h).
  */
 #include "master/master_internal.h"
 

@@ -1,5 +1,5 @@
 /* Large writes wait for room in the log, in their order, and other sessions pass them. */
-#include "master/cache/pacing.h"
+#include "master/proposals/pacing.h"
 #include "master_fixture.h"
 
 #define WRITERS 4u

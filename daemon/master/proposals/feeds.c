@@ -1,4 +1,4 @@
-#include "master/cache/feeds.h"
+#include "master/proposals/feeds.h"
 
 #include <utlist.h>
 
