@@ -43,7 +43,8 @@ struct codec_position {
 	struct incarnation incarnation; /* of its disk */
 };
 
-/* Facts for engine/diagnosis.h; peer.proto explains them. All are zero from older versions. */
+/* Facts for engine/health/diagnosis.h; peer.proto explains them. All are zero from older
+ * versions. */
 struct codec_health {
 	int64_t disk_ns, waited_ns, failed_ago_ns, failed_before_ago_ns, behind_ns;
 	uint64_t waiting_bytes;
@@ -78,7 +79,7 @@ struct codec_gossip {
 	int64_t wall_unix_ms; /* its wall clock; 0: not told */
 	/* See engine/clock_trust.h; 0: its wall clock is trusted. */
 	int64_t wall_jump_ms, wall_distrust_ms;
-	bool stop_asked, stop_claimed, needs_receiver, settling; /* see engine/stop_wait.c */
+	bool stop_asked, stop_claimed, needs_receiver, settling; /* see engine/health/stop_wait.c */
 	bool serves, tells_serves;                               /* see engine/horizon.c */
 	/* The members that it does not hear, with one replica id in each nonzero byte. */
 	uint64_t unheard;

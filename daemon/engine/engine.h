@@ -29,7 +29,7 @@
 #include "codec/codec.h"
 #include "engine/capacity.h"
 #include "engine/turn.h"
-#include "engine/diagnosis.h"
+#include "engine/health/diagnosis.h"
 #include "master/master.h"
 #include "paxos/paxos.h"
 

@@ -6,26 +6,28 @@
  *   peers.c          frames and gossip of peers; the log for peers that are behind
  *   retention.c      keeps the log within reach of lagging peers
  *   snapshot.c       the state for peers whose missing log is trimmed
- *   status.c         the answer to `chubby status`
  *   lineage.c        compares their histories
  *   clock_trust.c    distrusts a wall clock that has jumped
  *   epoch_clock.c    the time by which a new epoch raises the revision
  *   distance.c       the round trip to a peer
  *   placement.c      a master that is too distant for its lease hands over
- *   notice.c         problems that a person should look at
- *   health.c         whether this replica is healthy and ready
  *   capacity.c       derives the cell's capacity from the replicas' memory and disks
- *   diagnosis.c      whether the cell is committing, and why not
  *   consistency.c    compares the states of the replicas
  *   member_list.c    the members of the cell, and their addresses
  *   members.c        calls about members, and changes that the master makes by itself
  *   member_change.c  changes that operators and new replicas ask for
  *   transfer.c       moves the master to another replica, as an operator asks
- *   quorum_view.c    the facts from which wire/quorum.h judges the quorum
- *   stop_wait.c      delays a shutdown while the quorum needs this replica
  *   save_schedule.c  when the state is saved
  *   turn.c           how long the host's loop does one thing
  *   wall_clock.c     the time of day, as most replicas have it
+ *
+ * In health/:
+ *   status.c         the answer to `chubby status`
+ *   notice.c         problems that a person should look at
+ *   health.c         whether this replica is healthy and ready
+ *   diagnosis.c      whether the cell is committing, and why not
+ *   quorum_view.c    the facts from which wire/quorum.h judges the quorum
+ *   stop_wait.c      delays a shutdown while the quorum needs this replica
  */
 #ifndef CHUBBY_ENGINE_ENGINE_INTERNAL_H
 #define CHUBBY_ENGINE_ENGINE_INTERNAL_H

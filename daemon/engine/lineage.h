@@ -2,9 +2,10 @@
  * lineage: tells whether another replica's state comes from the same history as this one.
  *
  * If a majority of the disks goes back unnoticed, the cell goes on with a second history. The logs
- * show that only while they reach back far enough (paxos/contradiction.c). But the second history
- * begins with an election. So the state keeps a mark for each of the newest slots that began an
- * epoch: its number, and the checksum of its value. The slot that raises the format is marked too.
+ * show that only while they reach back far enough (paxos/recovery/contradiction.c). But the second
+ * history begins with an election. So the state keeps a mark for each of the newest slots that
+ * began an epoch: its number, and the checksum of its value. The slot that raises the format is
+ * marked too.
  *
  *   this state   mark 5 ... mark 40 ........ mark 90 ... slot 120
  *   a peer's     mark 5 ......... slot 70                  contradicts: it lacks mark 40

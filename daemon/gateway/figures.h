@@ -3,7 +3,7 @@
 #define CHUBBY_GATEWAY_FIGURES_H
 
 #include "gateway/http/figures.h"
-#include "gateway/sockets.h"
+#include "gateway/zookeeper/sockets.h"
 #include "web/web.h"
 
 struct gateway_figures {

@@ -16,7 +16,7 @@
 #include "gateway/cell_link.h"
 #include "gateway/figures.h"
 #include "gateway/http/http.h"
-#include "gateway/users_file.h"
+#include "gateway/zookeeper/users_file.h"
 #include "support/heap.h"
 #include "support/service.h"
 #include "support/log.h"

@@ -7,8 +7,8 @@
  *   gateway.c    the loop; the life of the session and of the layer; signals
  *   cell_link.c  the session core with its transport, in whose epoll the loop waits
  *   listener.c   the sockets that listen
- *   sockets.c    the clients' connections: their limits, TLS, reading and writing
  *   figures.c    the metrics
+ *   zookeeper/   the connections of ZooKeeper clients, and their users file
  *   http/        the HTTP API for claims
  *
  * One iteration reads all ready sockets, and runs the layer. When the transport has nothing more to

@@ -5,6 +5,6 @@ cell_link_lib = static_library('cell_link', files('cell_link.c'),
 cell_link_dep = declare_dependency(link_with: cell_link_lib, include_directories: daemon_inc,
   dependencies: [session_dep, chubby_admin_dep])
 
-gateway_sources = files('figures.c', 'gateway.c', 'listener.c', 'settings.c', 'sockets.c',
-  'users_file.c')
+gateway_sources = files('figures.c', 'gateway.c', 'listener.c', 'settings.c', 'zookeeper/sockets.c',
+  'zookeeper/users_file.c')
 subdir('http')

@@ -1,5 +1,5 @@
 paxos_lib = static_library('paxos',
-  files('acceptor.c', 'contradiction.c', 'core.c', 'disks.c', 'election.c', 'fanout.c', 'fetch.c', 'flow.c', 'member_log.c', 'invariants.c', 'lead.c', 'learner.c', 'lease.c',
-    'membership.c', 'message.c', 'output.c', 'proposer.c', 'recall.c', 'reports.c', 'seen.c', 'stall.c', 'step.c', 'tail.c', 'timescale.c', 'value.c', 'vetting.c'),
+  files('acceptor.c', 'recovery/contradiction.c', 'core.c', 'disks.c', 'election.c', 'fanout.c', 'fetch.c', 'flow.c', 'member_log.c', 'invariants.c', 'lead.c', 'learner.c', 'lease.c',
+    'membership.c', 'message.c', 'output.c', 'proposer.c', 'recovery/recall.c', 'reports.c', 'seen.c', 'stall.c', 'step.c', 'tail.c', 'timescale.c', 'value.c', 'recovery/vetting.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: base_dep)
 paxos_dep = declare_dependency(link_with: paxos_lib, include_directories: daemon_inc, dependencies: base_dep)

@@ -19,14 +19,16 @@
  *   lead.c           heartbeats, retransmission, stepping down, handing over
  *   election.c       probing and phase 1
  *   reports.c        the values that phase 1 reported
- *   contradiction.c  two values known as chosen in one slot: the replicas stop
  *   learner.c        the watermark, and chosen values from and for peers
  *   fetch.c          which peer is asked for what was missed, and when
  *   seen.c           what acceptors were seen to acknowledge
+ *   invariants.c     what holds after every call
+ *
+ * In recovery/:
+ *   contradiction.c  two values known as chosen in one slot: the replicas stop
  *   vetting.c        after a start: others confirm this replica's memory, or say "you forgot"
  *   recall.c         after a torn write, or with a disk that went back: others tell what this
  *                    replica may have accepted
- *   invariants.c     what holds after every call
  *
  * Roles
  *

@@ -2,7 +2,7 @@
  * Checks the optional file canary.crt, a short-lived client certificate that the operator renews
  * frequently. The canary reveals a replaced or broken issuer before other certificates are renewed.
  */
-#include "tls/verify.h"
+#include "tls/certificates/verify.h"
 
 #include "base/check.h"
 

@@ -2,7 +2,7 @@
 #ifndef CHUBBY_TLS_CONTEXT_H
 #define CHUBBY_TLS_CONTEXT_H
 
-#include "tls/credentials.h"
+#include "tls/certificates/credentials.h"
 
 #include <openssl/ssl.h>
 

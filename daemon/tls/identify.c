@@ -2,7 +2,7 @@
 #include "tls/acceptor.h"
 
 #include "base/clock.h"
-#include "tls/verify.h"
+#include "tls/certificates/verify.h"
 
 #include <string.h>
 

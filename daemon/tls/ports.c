@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "support/log.h"
-#include "tls/verify.h"
+#include "tls/certificates/verify.h"
 
 #include <openssl/crypto.h>
 #include <openssl/ssl.h>

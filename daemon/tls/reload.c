@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "support/log.h"
-#include "tls/verify.h"
+#include "tls/certificates/verify.h"
 
 #include <string.h>
 #include <time.h>

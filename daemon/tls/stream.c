@@ -2,7 +2,7 @@
  * verified afterwards, and again when it expires or the authorities change. */
 #include "tls/context.h"
 #include "tls/ports.h"
-#include "tls/verify.h"
+#include "tls/certificates/verify.h"
 
 #include <openssl/err.h>
 #include <string.h>

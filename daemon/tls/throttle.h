@@ -11,7 +11,7 @@
 #define CHUBBY_TLS_THROTTLE_H
 
 #include "base/table.h"
-#include "tls/credentials.h"
+#include "tls/certificates/credentials.h"
 
 struct tls_acceptor;
 struct tls_connection;

@@ -13,8 +13,8 @@
  *   to change                        see
  *   the time for a handshake         TLS_HANDSHAKE_TIMEOUT_NS
  *   a limit for each client          enum client_limit, and its table in limits.c
- *   why a certificate is refused     verify.c, which has the sentences
- *   what is read from certificates   certificate.c
+ *   why a certificate is refused     certificates/verify.c, which has the sentences
+ *   what is read from certificates   certificates/certificate.c
  *
  * A port without certificates speaks plaintext, and is not this layer's.
  */

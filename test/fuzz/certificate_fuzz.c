@@ -5,7 +5,7 @@
  */
 #include "fuzz.h"
 
-#include "tls/verify.h"
+#include "tls/certificates/verify.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>

@@ -1,7 +1,7 @@
 /*
  * An explicit-state model of the rule by which a replica takes part again whose disk may have gone
- * back (daemon/paxos/recall.c, "everybody"): all voters tell it what they promised and accepted,
- * and then, asked anew, all of them once more.
+ * back (daemon/paxos/recovery/recall.c, "everybody"): all voters tell it what they promised and
+ * accepted, and then, asked anew, all of them once more.
  *
  * Acceptors whose disks forget in a power cut, one slot, a few ballots. What was said stays said:
  * each message may be late, doubled, lost and out of order, over restarts too. Every state within

@@ -1,5 +1,6 @@
 /*
- * A model of replicas that wait with their shutdown for the quorum (daemon/engine/stop_wait.c).
+ * A model of replicas that wait with their shutdown for the quorum
+ * (daemon/engine/health/stop_wait.c).
  *
  * The first `askable` replicas may be asked to stop at any time, and restart later. Gossip is
  * arbitrarily stale. A quorum must always run. If the quorum can spare a waiting replica, and all

@@ -1,6 +1,7 @@
 /*
  * An explicit-state model of the ways to the verdict "two histories", which stops the cell
- * (daemon/paxos/contradiction.c). The verdict is a violation unless two values were chosen.
+ * (daemon/paxos/recovery/contradiction.c). The verdict is a violation unless two values were
+ * chosen.
  *
  * The model has one slot and a few ballots. Each message may be late, doubled or lost. A replica
  * that knows the slot as chosen compares its value with that of every other replica that knows it:

@@ -69,7 +69,7 @@ void sim_fail(struct world *w, const char *format, ...)
 #define YOUNG_NS (12 * NS_PER_S)
 
 /* Returns whether the cell must wait for a replica that is down, because the last write of a
- * majority may be torn (daemon/paxos/recall.c). */
+ * majority may be torn (daemon/paxos/recovery/recall.c). */
 static bool recall_waits(const struct world *w)
 {
 	uint32_t doubtful = 0, down = 0, count = 0;

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "engine/diagnosis.h"
+#include "engine/health/diagnosis.h"
 
 struct scene {
 	struct diagnosis_facts f;

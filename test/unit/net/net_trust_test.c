@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "support/log_limit.h"
 #include "pki.h"
-#include "tls/verify.h"
+#include "tls/certificates/verify.h"
 
 #define BOTH "serverAuth,clientAuth"
 

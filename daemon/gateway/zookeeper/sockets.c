@@ -1,4 +1,4 @@
-#include "gateway/sockets.h"
+#include "gateway/zookeeper/sockets.h"
 
 #include <errno.h>
 #include <inttypes.h>

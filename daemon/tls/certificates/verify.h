@@ -9,7 +9,7 @@
 #ifndef CHUBBY_TLS_VERIFY_H
 #define CHUBBY_TLS_VERIFY_H
 
-#include "tls/credentials.h"
+#include "tls/certificates/credentials.h"
 
 struct client_verdict {
 	char *principal;      /* owned; NULL: refused */

@@ -1,4 +1,4 @@
-#include "tls/certificate.h"
+#include "tls/certificates/certificate.h"
 
 #include "base/units.h"
 #include "base/check.h"

@@ -5,7 +5,7 @@
 #ifndef CHUBBY_TLS_CREDENTIALS_H
 #define CHUBBY_TLS_CREDENTIALS_H
 
-#include "tls/certificate.h"
+#include "tls/certificates/certificate.h"
 #include "tls/tls.h"
 
 #define CREDENTIALS_FILE_MAX_BYTES ((size_t)1 << 20)

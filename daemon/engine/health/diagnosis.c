@@ -1,4 +1,4 @@
-#include "engine/diagnosis.h"
+#include "engine/health/diagnosis.h"
 
 #include <stdarg.h>
 #include <stdio.h>

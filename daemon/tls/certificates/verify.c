@@ -1,4 +1,4 @@
-#include "tls/verify.h"
+#include "tls/certificates/verify.h"
 
 #include "base/units.h"
 #include "base/check.h"

@@ -1,4 +1,4 @@
-#include "tls/credentials.h"
+#include "tls/certificates/credentials.h"
 
 #include "base/check.h"
 #include "base/formats/pem.h"

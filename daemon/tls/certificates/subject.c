@@ -2,7 +2,7 @@
  * Writes the subject of a certificate by RFC 2253, in the dialect of Java. ACLs that come from
  * ZooKeeper have that text. OpenSSL's own has more keywords, and other escapes.
  */
-#include "tls/certificate.h"
+#include "tls/certificates/certificate.h"
 
 #include <stdio.h>
 #include <string.h>

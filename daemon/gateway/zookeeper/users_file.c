@@ -1,4 +1,4 @@
-#include "gateway/users_file.h"
+#include "gateway/zookeeper/users_file.h"
 
 #include <errno.h>
 #include <stdio.h>
