@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "base/formats/recipe_nodes.h"
+
 static bool has_prefix(struct bytes text, const char *prefix)
 {
 	return text.size >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
@@ -43,15 +45,16 @@ static bool is_of_recipe(const struct cell *c, const struct node *n, const struc
 {
 	const struct bytes name = node_name(n);
 
-	if (digits_after(name, "job-") == CELL_NUMBER_DIGITS)
-		return digits_after(node_name(parent), "batch-") == CELL_NUMBER_DIGITS ||
-		       bytes_equal(node_name(parent), bytes_of_text("dead"));
-	if (digits_after(name, "slot-") > 0)
-		return has_count_beside(c, n, "slots");
-	if (digits_after(name, "shard-") > 0)
-		return has_count_beside(c, n, "shards");
-	return digits_after(name, "opened-") > 0 || bytes_equal(name, bytes_of_text("left")) ||
-	       bytes_equal(name, bytes_of_text("clock"));
+	if (digits_after(name, JOB_PREFIX) == CELL_NUMBER_DIGITS)
+		return digits_after(node_name(parent), BATCH_PREFIX) == CELL_NUMBER_DIGITS ||
+		       bytes_equal(node_name(parent), bytes_of_text(DEAD_NAME));
+	if (digits_after(name, SLOT_PREFIX) > 0)
+		return has_count_beside(c, n, SLOTS_NAME);
+	if (digits_after(name, SHARD_PREFIX) > 0)
+		return has_count_beside(c, n, SHARDS_NUMBER_FILE);
+	return digits_after(name, BARRIER_OPENED_PREFIX) > 0 ||
+	       bytes_equal(name, bytes_of_text(BARRIER_LEFT_NAME)) ||
+	       bytes_equal(name, bytes_of_text(QUEUE_CLOCK_NAME));
 }
 
 enum node_use cell_node_use(const struct cell *c, const struct node *n)

@@ -46,7 +46,8 @@ uint64_t job_number_of(const struct chubby_dir_entry *e)
 
 char *dead_path(const char *queue, uint64_t number)
 {
-	return mem_format("%s/dead/" JOB_PREFIX "%0*" PRIu64, queue, CHUBBY_NUMBER_DIGITS, number);
+	return mem_format("%s/" DEAD_NAME "/" JOB_PREFIX "%0*" PRIu64, queue, CHUBBY_NUMBER_DIGITS,
+			  number);
 }
 
 char *origin_path(const char *queue, uint64_t number)
@@ -85,7 +86,7 @@ static struct tail tail_of(const struct chubby_dir *root)
 	for (size_t i = root->count; i-- > 0;) {
 		const struct chubby_dir_entry *e = &root->entries[i];
 
-		if (strcmp(e->name, "dead") == 0)
+		if (strcmp(e->name, DEAD_NAME) == 0)
 			t.dead = e->stat.child_count;
 		/* A batch that was recreated for a retried job does not count toward the limit. */
 		if (batch_number_of(e) == 0 || e->stat.instance > oldest)

@@ -318,7 +318,7 @@ static enum chubby_code dead_letter_commit(struct attempt *a, struct chubby_job 
  * If its directory cannot be created, the queue must still drain. */
 static enum chubby_code move_to_dead(struct attempt *a, struct chubby_job *job)
 {
-	enum chubby_code code = directory_ensure(a, job->queue_path, "dead");
+	enum chubby_code code = directory_ensure(a, job->queue_path, DEAD_NAME);
 
 	if (code != CHUBBY_OK)
 		return code;

@@ -18,13 +18,11 @@
 
 #include <stdatomic.h>
 
+#include "base/formats/recipe_nodes.h"
 #include "recipes/recipe.h"
 
-#define SHARDS_NUMBER_FILE "shards"
 #define SHARDS_MEMBERS "members"
-#define SHARDS_GATE "gate"
 #define SHARDS_FAILING "failing"
-#define SHARD_PREFIX "shard-"
 /* Time after which a request that has failed is repeated. */
 #define SHARDS_RETRY_NS NS_PER_S
 

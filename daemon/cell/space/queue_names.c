@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/formats/recipe_nodes.h"
+
 #define RECORD_MAX_BYTES 32 /* a number and a newline */
 
 static bool skip_text(struct bytes *name, const char *text)
@@ -35,13 +37,15 @@ enum queue_part queue_part_of(const struct growth *g)
 	while (at > 0 && g->path.data[at - 1] != '/')
 		at--;
 	name = (struct bytes){g->path.data + at, g->path.size - at};
-	if (skip_text(&name, "taken") || skip_text(&name, "dead") || skip_text(&name, "clock"))
+	if (skip_text(&name, TAKEN_NAME) || skip_text(&name, DEAD_NAME) ||
+	    skip_text(&name, QUEUE_CLOCK_NAME))
 		return name.size == 0 && g->contents_bytes == 0 ? QUEUE_SHARED : QUEUE_NONE;
-	if (!skip_text(&name, "job-") || skip_digits(&name) != CELL_NUMBER_DIGITS)
+	if (!skip_text(&name, JOB_PREFIX) || skip_digits(&name) != CELL_NUMBER_DIGITS)
 		return QUEUE_NONE;
 	if (g->ephemeral)
 		return name.size == 0 ? QUEUE_CLAIM : QUEUE_NONE;
-	if (skip_text(&name, ".tries") || (skip_text(&name, ".failed-") && skip_digits(&name) > 0))
+	if (skip_text(&name, TRIES_SUFFIX) ||
+	    (skip_text(&name, FAILED_SUFFIX) && skip_digits(&name) > 0))
 		return name.size == 0 ? QUEUE_RECORD : QUEUE_NONE;
 	return QUEUE_NONE;
 }

@@ -145,7 +145,7 @@ bool queue_survey_search(struct queue_survey *s, const struct cell *cell)
 
 static bool is_at_dead_letters(const struct queue_survey *s)
 {
-	return bytes_equal(cursor_view(&s->part), bytes_of_text("dead"));
+	return bytes_equal(cursor_view(&s->part), bytes_of_text(DEAD_NAME));
 }
 
 static void next_job(struct queue_survey *s, const struct cell *cell)

@@ -17,8 +17,8 @@ static const struct kind {
 	uint32_t first, most;
 	const char *other_lock; /* a further file that the recipe locks, or NULL */
 } kinds[] = {
-	{"semaphore", "slots", "slot-", 1, 256, NULL},
-	{"shards", "shards", "shard-", 0, 1024, "gate"},
+	{"semaphore", SLOTS_NAME, SLOT_PREFIX, 1, SLOTS_MAX, NULL},
+	{"shards", SHARDS_NUMBER_FILE, SHARD_PREFIX, 0, 1024, SHARDS_GATE},
 };
 
 struct recipe {

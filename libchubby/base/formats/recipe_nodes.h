@@ -1,12 +1,23 @@
 /*
- * The names and contents of the nodes of semaphores and queues, and the rule that orders jobs.
+ * The names and contents of the nodes of recipes, and the rule that orders jobs.
  * docs/recipes/node-layouts.md specifies them. Clients write these nodes, and the master reads them
  * to decide what it can offer.
+ *
+ * The names are part of the data format. The replicated state machine uses them to decide which
+ * files a prune keeps and what a full cell accepts, so replicas with different names would diverge.
  */
 #ifndef CHUBBY_BASE_FORMATS_RECIPE_NODES_H
 #define CHUBBY_BASE_FORMATS_RECIPE_NODES_H
 
 #include "base/bytes.h"
+
+/* ---- shards and barriers -------------------------------------------------------------------- */
+
+#define SHARDS_NUMBER_FILE "shards"
+#define SHARDS_GATE "gate"
+#define SHARD_PREFIX "shard-"
+#define BARRIER_OPENED_PREFIX "opened-"
+#define BARRIER_LEFT_NAME "left"
 
 /* ---- semaphores ----------------------------------------------------------------------------- */
 
@@ -28,6 +39,9 @@ uint32_t slot_of_name(struct bytes name);
 /* ---- queues --------------------------------------------------------------------------------- */
 
 #define RETRIES_NAME "retries"
+#define DEAD_NAME "dead"
+#define TAKEN_NAME "taken"
+#define QUEUE_CLOCK_NAME "clock"
 #define BATCH_PREFIX "batch-"
 #define JOB_PREFIX "job-"
 #define TRIES_SUFFIX ".tries"
