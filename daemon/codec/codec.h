@@ -77,7 +77,7 @@ struct codec_gossip {
 	int64_t quorum_round_trip_ns;   /* to its nearest quorum; 0: not known */
 	struct codec_position position;
 	int64_t wall_unix_ms; /* its wall clock; 0: not told */
-	/* See engine/clock_trust.h; 0: its wall clock is trusted. */
+	/* See engine/clock/clock_trust.h; 0: its wall clock is trusted. */
 	int64_t wall_jump_ms, wall_distrust_ms;
 	bool stop_asked, stop_claimed, needs_receiver, settling; /* see engine/health/stop_wait.c */
 	bool serves, tells_serves;                               /* see engine/horizon.c */

@@ -34,12 +34,12 @@
 
 #include "base/arena.h"
 #include "base/check.h"
-#include "engine/clock_trust.h"
+#include "engine/clock/clock_trust.h"
 #include "engine/distance.h"
 #include "engine/engine.h"
 #include "engine/member_list.h"
 #include "engine/save_schedule.h"
-#include "engine/wall_clock.h"
+#include "engine/clock/wall_clock.h"
 #include "wire/quorum.h"
 
 #define GOSSIP_EVERY_NS (500 * NS_PER_MS)

@@ -1,5 +1,5 @@
 /*
- * An explicit-state model of wall clocks that jump (daemon/engine/clock_trust.h).
+ * An explicit-state model of wall clocks that jump (daemon/engine/clock/clock_trust.h).
  *
  * Three replicas have clocks that are behind, right or ahead. An election takes the second latest
  * of the readings. Two faults look alike to a replica, since both are a jump forward:

@@ -1,5 +1,5 @@
 /* engine/clock_trust: a jump of the wall clock is distrusted, and only for a bounded time. */
-#include "engine/clock_trust.h"
+#include "engine/clock/clock_trust.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* engine: replicas that are far apart, and the clocks of their machines. */
 #include "simulated_cell.h"
 
-#include "engine/clock_trust.h"
+#include "engine/clock/clock_trust.h"
 #include "engine/distance.h"
 
 #define YEAR_MS (INT64_C(365) * 86400 * 1000)

@@ -1,7 +1,7 @@
 /* One wrong wall clock, also the master's, leaves no wrong time in the state. */
 #include "simulated_cell.h"
 
-#include "engine/wall_clock.h"
+#include "engine/clock/wall_clock.h"
 
 #define HOUR_MS INT64_C(3600000)
 #define YEAR_MS (HOUR_MS * 24 * 365)

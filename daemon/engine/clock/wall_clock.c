@@ -1,4 +1,4 @@
-#include "engine/wall_clock.h"
+#include "engine/clock/wall_clock.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
-#include "engine/clock_trust.h"
+#include "engine/clock/clock_trust.h"
 
-#include "engine/wall_clock.h"
+#include "engine/clock/wall_clock.h"
 
 /* NTP may change the speed of the wall clock by a tenth, which is less than this part. */
 #define SLEW_PART 8
