@@ -449,3 +449,13 @@ struct bytes path_directory(struct bytes path)
 		size--;
 	return (struct bytes){path.data, size > 1 ? size - 1 : size};
 }
+
+bool path_may_be_numbered(struct bytes path)
+{
+	for (size_t i = 1; i <= CELL_NUMBER_DIGITS; i++) {
+		if (i > path.size || path.data[path.size - i] < '0' ||
+		    path.data[path.size - i] > '9')
+			return false;
+	}
+	return true;
+}

@@ -17,6 +17,7 @@
  * second number in "opened-N" says since which instance that was true of all groups. Other groups
  * meet again at the barrier "leave", as earlier versions do.
  */
+#include "base/formats/recipe_nodes.h"
 #include "recipes/recipe.h"
 
 #include <inttypes.h>
@@ -311,7 +312,8 @@ static enum chubby_code agree(struct stay *s, const struct waiter *all, size_t c
 
 	for (size_t i = 0; i < count && all[i].instance < s->instance; i++) {
 		if (all[i].count != opened_of) {
-			char *path = mem_format("%s/opened-%" PRIu64, s->path, all[i].count);
+			char *path = mem_format("%s/" BARRIER_OPENED_PREFIX "%" PRIu64, s->path,
+						all[i].count);
 			enum chubby_code code = mark_read(s->attempt, path, &opened);
 
 			free(path);
@@ -592,8 +594,9 @@ static enum chubby_code meet(struct chubby_barrier *b, struct attempt *a, const 
 	struct stay s = {.barrier = b,
 			 .attempt = a,
 			 .path = path,
-			 .opened_path = mem_format("%s/opened-%" PRIu32, path, b->count),
-			 .left_path = mem_format("%s/left", path),
+			 .opened_path = mem_format("%s/" BARRIER_OPENED_PREFIX "%" PRIu32, path,
+						   b->count),
+			 .left_path = mem_format("%s/" BARRIER_LEFT_NAME, path),
 			 .admissions.path = mem_format("%s/admitted-%" PRIu32, path, b->count),
 			 .stays = ret_party != NULL};
 	enum chubby_code code = prepare(&s);

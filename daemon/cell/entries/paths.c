@@ -123,13 +123,3 @@ void paths_of_unclaim(const struct cell *c, const struct entry *e, struct change
 	if (e->claim.reaps)
 		add_deleted(out, e->claim.path);
 }
-
-bool path_may_be_numbered(struct bytes path)
-{
-	for (size_t i = 1; i <= CELL_NUMBER_DIGITS; i++) {
-		if (i > path.size || path.data[path.size - i] < '0' ||
-		    path.data[path.size - i] > '9')
-			return false;
-	}
-	return true;
-}
