@@ -502,7 +502,7 @@ static void show_text(const struct cli *c, const struct view *v)
 		const struct reply *r = heard_of_shut(v);
 
 		printf("cell %s: master %" PRIu32 ", epoch %" PRIu64
-		       "; it wants a certificate, and reports nothing without one\n",
+		       "; it requires a client certificate to report more\n",
 		       cell_name(c, v, name, sizeof(name)), r->status.master.n, r->epoch.n);
 	} else if (v->master != NULL && v->stall != NULL) {
 		printf("cell %s: ", cell_name(c, v, name, sizeof(name)));
@@ -662,8 +662,8 @@ static int no_master(const struct cli *c, const struct view *v)
 			 strstr(v->asked[i].error.message, CELL_INIT_WAITS) != NULL;
 	}
 	if (heard_of_shut(v) != NULL) {
-		say("replica %" PRIu32 ", the master, wants a certificate: say --tls, or set "
-		    "CHUBBY_TLS",
+		say("replica %" PRIu32
+		    ", the master, requires a certificate: use --tls, or set CHUBBY_TLS",
 		    heard_of_shut(v)->status.master.n);
 		return error_exit_code(ERROR_UNAUTHENTICATED);
 	}

@@ -271,7 +271,7 @@ bool can_ask(const char *about)
 {
 	if (isatty(STDIN_FILENO) != 0)
 		return true;
-	say("%s: nobody can be asked here: say --yes if you are sure", about);
+	say("%s: there is no terminal to ask for confirmation: use --yes if you are sure", about);
 	return false;
 }
 

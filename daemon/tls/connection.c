@@ -252,8 +252,8 @@ static bool pass_decrypted(struct tls_acceptor *a, struct tls_connection *c, int
 	c->many_calls = counts.frames >= MANY_CALLS_FRAMES;
 	if (!throttle_allows_resets(c->throttle, now_ns, counts.resets)) {
 		if (log_limit_allows(&a->refusals, c->throttle->name, now_ns))
-			log_warning("net: closed a connection of %s at %s, which did little but "
-				    "reset streams",
+			log_warning("net: closed a connection of %s at %s, which reset too many "
+				    "streams",
 				    c->throttle->name, c->address);
 		COUNT(a, closed, 1);
 		return false; /* an open one would use up the rate of the client's others */

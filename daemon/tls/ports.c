@@ -67,10 +67,10 @@ static enum error check_authorities(const struct tls_ports *p, char **ret_troubl
 
 	if (common == NULL)
 		return ERROR_OK;
-	*ret_trouble = mem_format("%s/ca.crt and %s/ca.crt share the authority \"%s\": whoever has "
-				  "a client's certificate could pass for a replica. Give each port "
-				  "an authority of its own: see docs/security.md",
-				  clients->directory, peers->directory, common);
+	*ret_trouble = mem_format(
+		"%s/ca.crt and %s/ca.crt share the authority \"%s\": any client could impersonate "
+		"a replica. Give each port an authority of its own: see docs/security.md",
+		clients->directory, peers->directory, common);
 	free(common);
 	return ERROR_INVALID_ARGUMENT;
 }

@@ -66,10 +66,10 @@ static const char *advice_on(unsigned long code)
 	switch (ERR_GET_LIB(code) == ERR_LIB_SSL ? ERR_GET_REASON(code) : 0) {
 	case SSL_R_EE_KEY_TOO_SMALL:
 	case SSL_R_CA_KEY_TOO_SMALL:
-		return "take one whose key, and that of its authority, has 2048 bits (RSA) or 256 "
-		       "bits (EC) at least";
+		return "use a certificate and a CA whose keys have at least 2048 bits (RSA) or "
+		       "256 bits (EC)";
 	default:
-		return "take another one, as `chubby pki issue` makes it, or change what this "
+		return "issue another one with `chubby pki issue`, or change what this "
 		       "machine's openssl.cnf allows";
 	}
 }
@@ -94,7 +94,7 @@ char *credentials_self_test(const struct credentials *c)
 	reason = code != 0 ? ERR_reason_error_string(code) : NULL;
 	trouble = mem_format("nobody could connect, since OpenSSL does not use its certificate "
 			     "(%s): %s",
-			     reason != NULL ? reason : "it does not say why", advice_on(code));
+			     reason != NULL ? reason : "no reason was given", advice_on(code));
 	ERR_clear_error();
 	return trouble;
 }

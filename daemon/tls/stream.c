@@ -150,7 +150,7 @@ static bool identify(struct tls_stream *t)
 							   bytes_of_text(others)},
 			       clock_wall_unix_ms() / 1000, &v);
 	else if (s->needs_certificate)
-		v.refusal = mem_strdup("it showed no certificate; see --client-certificates");
+		v.refusal = mem_strdup("it presented no certificate; see --client-certificates");
 	else
 		v.principal = mem_strdup("");
 	free(certificate);

@@ -17,7 +17,7 @@ static void write_time(const ASN1_TIME *at, char text[NAME_BYTES])
 	memset(&when, 0, sizeof(when));
 	if (openssl.ASN1_TIME_to_tm(at, &when) != 1 ||
 	    strftime(text, NAME_BYTES, "%Y-%m-%d %H:%M:%S UTC", &when) == 0)
-		snprintf(text, NAME_BYTES, "a time that cannot be read");
+		snprintf(text, NAME_BYTES, "an invalid date");
 }
 
 /* Writes the name that people use: the common name, or else the organisation. */
@@ -71,7 +71,7 @@ static void write_hosts(const X509 *c, const char *host, char text[VERDICT_BYTES
 		first = false;
 	}
 	if (first && used < VERDICT_BYTES)
-		snprintf(text + used, VERDICT_BYTES - used, ": it names no host at all");
+		snprintf(text + used, VERDICT_BYTES - used, ": it contains no host name");
 	openssl.GENERAL_NAMES_free(names);
 }
 
@@ -92,7 +92,7 @@ void certificate_error_write(X509_STORE_CTX *refused, const char *host, const ch
 		return;
 	case X509_V_ERR_CERT_NOT_YET_VALID:
 		write_time(openssl.X509_get0_notBefore(c), detail);
-		snprintf(text, VERDICT_BYTES, "%s is not valid before %s: is a clock wrong?", whose,
+		snprintf(text, VERDICT_BYTES, "%s is not valid before %s: check the clocks", whose,
 			 detail);
 		return;
 	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
@@ -111,7 +111,7 @@ void certificate_error_write(X509_STORE_CTX *refused, const char *host, const ch
 		write_hosts(c, host, text);
 		return;
 	case X509_V_ERR_INVALID_PURPOSE:
-		snprintf(text, VERDICT_BYTES, "its certificate is not made for a server");
+		snprintf(text, VERDICT_BYTES, "its certificate is not valid for a server");
 		return;
 	default:
 		snprintf(text, VERDICT_BYTES, "%s is refused: %s", whose,

@@ -444,7 +444,7 @@ static const char *receive(struct connection *c, struct bytes received)
 		return receive_tls(c, received);
 	if (first && received.size >= 2 && received.data[0] == 21 && received.data[1] == 3) {
 		c->cause = ERROR_PERMISSION_DENIED;
-		return "it speaks TLS, and plain text came: say --tls, or set CHUBBY_TLS";
+		return "the server requires TLS: use --tls, or set CHUBBY_TLS";
 	}
 	return http2_receive(c->http2, received);
 }
@@ -454,7 +454,7 @@ static const char *closed(struct connection *c)
 	if (c->heard_ns != 0 || address_unix_path(bytes_of_text(c->address)) != NULL)
 		return "it closed the connection";
 	if (c->tls != NULL)
-		return "it closed the connection without a word: it may speak no TLS";
+		return "it closed the connection without responding: it may not support TLS";
 	c->cause = ERROR_PERMISSION_DENIED;
 	return dial_wants_tls;
 }

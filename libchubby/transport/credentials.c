@@ -98,7 +98,7 @@ static bool file_read(const char *directory, int which, struct buffer *text, str
 	}
 	if (error != 0)
 		snprintf(trouble, CREDENTIALS_TROUBLE_BYTES, "%.150s: %s", path,
-			 error == EINVAL ? "it is no file" : strerror(error));
+			 error == EINVAL ? "it is not a file" : strerror(error));
 	free(path);
 	return error == 0;
 }
@@ -260,11 +260,10 @@ static SSL_CTX *context_read(const char *directory, struct mark ret_marks[FILES]
 	bool good = true;
 
 	if (context == NULL) {
-		snprintf(
-			trouble, CREDENTIALS_TROUBLE_BYTES,
-			"OpenSSL makes no TLS in this process: %s: see this machine's openssl.cnf, "
-			"and which providers the program loads",
-			openssl_reason());
+		snprintf(trouble, CREDENTIALS_TROUBLE_BYTES,
+			 "OpenSSL cannot set up TLS in this process: %s: see this machine's "
+			 "openssl.cnf, and which providers the program loads",
+			 openssl_reason());
 		return NULL;
 	}
 	buffer_init(&text, FILE_MAX_BYTES);

@@ -35,8 +35,9 @@
 #define PATIENCE_FIRST_S 1
 #define PATIENCE_MORE_S 3
 
-const char dial_wants_tls[] = "it closed the connection without a word: it may want TLS: say "
-			      "--tls, or set CHUBBY_TLS; or else it is no replica";
+const char dial_wants_tls[] =
+	"it closed the connection without responding: if it requires TLS, use --tls or set "
+	"CHUBBY_TLS; otherwise check the address";
 
 void socket_trouble(int error, char text[TROUBLE_BYTES])
 {
@@ -79,7 +80,7 @@ struct dial *dial_new(struct connection *c, int64_t now_ns)
 	d->end_ns = now_ns + GIVE_UP_NS;
 	/* The address may come from a server, so that it can be any text. */
 	snprintf(d->trouble, sizeof(d->trouble), "%s",
-		 wrong != NULL ? wrong : "there is no answer from it");
+		 wrong != NULL ? wrong : "it does not respond");
 	if (path != NULL)
 		place_of(path, &d->found);
 	else if (wrong == NULL)

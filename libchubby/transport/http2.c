@@ -247,8 +247,8 @@ const char *http2_receive(struct http2 *h, struct bytes received)
 
 	if (taken == (ssize_t)received.size && !h->strange)
 		return NULL;
-	return h->greeted ? "what came on the connection is no HTTP/2"
-			  : "what listens there does not speak gRPC: another program, or a port "
+	return h->greeted ? "the response is not HTTP/2"
+			  : "the server does not speak gRPC: another program, or a port "
 			    "that is not for clients";
 }
 

@@ -187,7 +187,7 @@ static void gather_split(struct mux *k, size_t size, uint32_t parts)
 	if (k->parts == 0)
 		buffer_release(&k->gather);
 	if (k->connection != NULL && k->waiting_bytes > WAITING_MAX_BYTES * HASH_CNT(hh, k->lanes))
-		mux_break(k->connection->transport, k, "it reads nothing any more");
+		mux_break(k->connection->transport, k, "it has stopped reading");
 }
 
 /* Returns the position at which the next part begins. */
@@ -376,7 +376,7 @@ static bool part_take(struct lane *l, const struct lane_part *part, struct trans
 		report_lost(l, ret);
 		if (e != ERROR_OK || ret->reply.error == ERROR_OK)
 			report_trouble(part->end ? "it closed the session's stream"
-						 : "its answer cannot be understood",
+						 : "its response is malformed",
 				       ret);
 		if (part->end)
 			lane_free(l);
@@ -413,7 +413,7 @@ static bool unfold_next(struct transport *t, struct mux *k, struct transport_eve
 	if (wire_lane_next(&k->rest, &part, &trouble) != ERROR_OK) {
 		k->rest = BYTES_NONE;
 		unfold_end(t, k);
-		mux_break(t, k, "its answer cannot be understood");
+		mux_break(t, k, "its response is malformed");
 		return false;
 	}
 	HASH_FIND(hh, k->lanes, &part.lane, sizeof(part.lane), l);

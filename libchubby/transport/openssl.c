@@ -137,7 +137,7 @@ static void load(void)
 	    openssl.OPENSSL_atexit(openssl_ends) == 1)
 		trouble = NULL;
 	else
-		trouble = "OpenSSL does not start, so there is no TLS: see this machine's "
+		trouble = "OpenSSL failed to initialize, so TLS is unavailable: see this machine's "
 			  "openssl.cnf";
 }
 
@@ -177,7 +177,7 @@ const char *openssl_reason(void)
 {
 	const char *reason = openssl.ERR_reason_error_string(openssl.ERR_peek_last_error());
 
-	return reason != NULL ? reason : "it does not say why";
+	return reason != NULL ? reason : "no reason was given";
 }
 
 void openssl_leave(void)

@@ -98,8 +98,8 @@ void question_tick(struct question *q)
 	}
 	q->cause = connected && c->heard_ns != 0 ? ERROR_DEADLINE_EXCEEDED : ERROR_OK;
 	snprintf(q->trouble, sizeof(q->trouble), "%s",
-		 connected ? "something listens there, but gave no answer in time: a replica that "
-			     "is suspended or busy, or another program"
+		 connected ? "the server accepted the connection, but did not respond in time: a "
+			     "replica that is suspended or busy, or another program"
 			   : c->dial->trouble);
 	question_over(q);
 	question_detach(q);
@@ -116,7 +116,7 @@ void question_send(struct question *q, struct connection *c, struct buffer *mess
 		return;
 	}
 	if (!http2_call_begin(c->http2, &q->call, &question_sort, wire_method_path(q->kind))) {
-		snprintf(q->trouble, sizeof(q->trouble), "it takes no further calls");
+		snprintf(q->trouble, sizeof(q->trouble), "it is not accepting new calls");
 		question_over(q);
 		return;
 	}
@@ -197,7 +197,7 @@ static void trouble_take(struct question *q)
 		snprintf(q->trouble, sizeof(q->trouble), "gRPC status %d came from there: %.100s",
 			 c->status, c->text);
 	else
-		snprintf(q->trouble, sizeof(q->trouble), "it broke off before it answered");
+		snprintf(q->trouble, sizeof(q->trouble), "it disconnected before it responded");
 }
 
 static void question_free(struct question *q)

@@ -173,7 +173,8 @@ struct tls *tls_new(const char *directory, const char *host, struct buffer *out,
 	begun = begin(t, context);
 	if (!begun)
 		snprintf(trouble, TLS_TROUBLE_BYTES,
-			 "OpenSSL begins no TLS on this machine: %s: see its openssl.cnf",
+			 "OpenSSL cannot start a TLS handshake on this machine: %s: see its "
+			 "openssl.cnf",
 			 openssl_reason());
 	openssl.SSL_CTX_free(context);
 	openssl_leave();
@@ -246,10 +247,10 @@ static void alert_trouble(struct tls *t, int alert)
 
 	t->distrusts = ours;
 	if (alert == SSL_AD_PROTOCOL_VERSION)
-		snprintf(text, TLS_TROUBLE_BYTES, "it speaks no TLS as new as 1.2");
+		snprintf(text, TLS_TROUBLE_BYTES, "it does not support TLS 1.2 or later");
 	else if (alert == SSL_AD_NO_APPLICATION_PROTOCOL)
 		snprintf(text, TLS_TROUBLE_BYTES,
-			 "what listens there speaks TLS, but not gRPC: another program, or a port "
+			 "the server speaks TLS, but not gRPC: another program, or a port "
 			 "that is not for clients");
 	else
 		snprintf(text, TLS_TROUBLE_BYTES, "it refuses %s: %s",
@@ -316,7 +317,7 @@ enum tls_result tls_take(struct tls *t, uint8_t room[TLS_RECORD_BYTES], size_t *
 	if (!t->heard && t->in.size > 0 &&
 	    (t->in.data[0] < RECORD_FIRST || t->in.data[0] > RECORD_LAST)) {
 		snprintf(t->trouble, sizeof(t->trouble),
-			 "it speaks plain text, and TLS is asked for (--tls, CHUBBY_TLS)");
+			 "the server does not use TLS, but --tls or CHUBBY_TLS is set");
 		return TLS_FAILED;
 	}
 	t->heard = t->heard || t->in.size > 0;

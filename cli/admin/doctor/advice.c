@@ -5,7 +5,7 @@
 #include <string.h>
 
 static const char majority_lost[] =
-	"keep a copy of its data directory, and go on as the line `master` says";
+	"keep a copy of its data directory, and follow the advice in the line `master`";
 
 /* An older daemon sends no kind. Only then does the doctor look for these words in its message,
  * and the first line that fits counts. A new kind needs no words. */
@@ -15,11 +15,11 @@ static const struct {
 } advices[] = {
 	{WIRE_TROUBLE_REPLACED, "it was replaced",
 	 "stop it at once: see \"An old disk is back\" in docs/operations.md"},
-	{WIRE_TROUBLE_REMOVED, "it was removed", "stop it for good"},
+	{WIRE_TROUBLE_REMOVED, "it was removed", "stop it permanently"},
 	{WIRE_TROUBLE_FILES_SET_ASIDE, "damaged files were replaced",
 	 "look at them, and remove the directory; replace the disk if it happens again"},
 	{WIRE_TROUBLE_DISK_FULL, "is full",
-	 "make room on its disk: it takes part again by itself, without a restart"},
+	 "free space on its disk: the replica rejoins automatically, without a restart"},
 	{WIRE_TROUBLE_MAJORITY_LOST, "a majority of the replicas lost its Paxos state",
 	 majority_lost},
 	{WIRE_TROUBLE_MAJORITY_LOST, "a majority of the replicas lost its memory", majority_lost},
@@ -68,7 +68,7 @@ const char *doctor_advice(const struct wire_replica_status *s, bool majority)
 				  "does not help, see docs/damage.md"
 				: majority_lost;
 	case WIRE_REPLICA_FAILED:
-		return "see to its disk: it takes part again by itself when that works";
+		return "repair its disk: the replica rejoins automatically when the disk works";
 	case WIRE_REPLICA_STARTING:
 		return "start the replicas that do not answer, if there are any: it waits for "
 		       "others";

@@ -203,9 +203,9 @@ static void look_at_members(const struct diagnosis *p, struct findings *f)
 		else if (answer_of(p, s->id) == NULL)
 			find(f, VERDICT_WRONG, "replicas",
 			     p->there >= majority_of(p)
-				     ? "start it, or see whether it can be reached; if it is "
+				     ? "start it, or check that it is reachable; if it is "
 				       "permanently lost, replace it: chubby cell resize"
-				     : "start it, or see whether it can be reached",
+				     : "start it, or check that it is reachable",
 			     "replica %" PRIu32 " at %.*s does not answer", s->id.n,
 			     (int)s->address.size, (const char *)s->address.data);
 	}
@@ -231,15 +231,15 @@ static const char *advice_for_majority(const struct diagnosis *p)
 	if (p->there >= majority_of(p) && status_stall(p->asked, p->count, p->known) != NULL)
 		return "see the line `progress`";
 	if (p->there >= majority_of(p))
-		return "an election takes half a second: ask again; if there is still none, see to "
+		return "an election takes half a second: ask again; if there is still none, check "
 		       "the network between the replicas";
 	if (p->voters - p->lost < majority_of(p))
-		return "keep copies of all data directories; then make a new cell of a replica "
-		       "that is intact, or of a backup: see "
-		       "\"When the majority is gone for ever\" in docs/operations.md";
+		return "keep copies of all data directories; then create a new cell from an "
+		       "intact replica or from a backup: see \"Rebuild the cell from a surviving "
+		       "replica\" in docs/backup.md";
 	if (p->silent > 0)
-		return "start the replicas that do not answer; if their disks are gone for ever, "
-		       "see \"Too many disks are lost\" in docs/operations.md";
+		return "start the replicas that do not answer; if their disks are permanently "
+		       "lost, see \"Too many disks are lost\" in docs/operations.md";
 	return "fix what the replicas report, below";
 }
 
@@ -311,7 +311,7 @@ static void look_at_clock(const struct diagnosis *p, const struct asked *a, stru
 		apart_ms = now_ms - a->ended_unix_ms;
 	if (llabs(apart_ms) >= CLOCK_APART_MS)
 		find(f, VERDICT_WRONG, "clocks",
-		     "have chrony or systemd-timesyncd set the clock of both machines",
+		     "synchronize the clocks of both machines with chrony or systemd-timesyncd",
 		     "the clock of replica %" PRIu32 " is %.1f s %s that of this machine",
 		     a->reply.status.replica.n, (double)llabs(apart_ms) / 1000,
 		     apart_ms > 0 ? "ahead of" : "behind");
@@ -337,7 +337,7 @@ static void look_at_disk(const struct diagnosis *p, const struct asked *a, struc
 	const uint64_t left = a->reply.status.disk_free_bytes;
 	const bool full = a->reply.status.disk_bytes > 0 && left < DISK_NONE_BYTES;
 	const struct wire_replica_status *s = status_own_word(a);
-	const char *advice = "give the data a disk that others do not use, best an SSD";
+	const char *advice = "move the data to a dedicated disk, preferably an SSD";
 
 	/* A disk that waits for room is not slow. */
 	if (s != NULL && s->disk_hung)
@@ -356,8 +356,8 @@ static void look_at_disk(const struct diagnosis *p, const struct asked *a, struc
 		     id, write_us / 1000);
 	if (a->reply.status.disk_bytes > 0 && left < DISK_LITTLE_BYTES)
 		find(f, full ? VERDICT_WRONG : VERDICT_NOTE, "disks",
-		     "make room: without any, the replica takes no part",
-		     "replica %" PRIu32 " has %" PRIu64 " MiB left beside its data", id,
+		     "free space on it: a replica with a full disk cannot participate",
+		     "replica %" PRIu32 " has %" PRIu64 " MiB free on its data volume", id,
 		     left >> 20);
 }
 
@@ -388,8 +388,8 @@ static void look_at_loop(const struct diagnosis *p, const struct asked *a, struc
 
 	if (lease_ms > 0 && turn_ms >= lease_ms / TURN_SLOW_PARTS)
 		find(f, turn_ms >= lease_ms / TURN_BAD_PARTS ? VERDICT_WRONG : VERDICT_NOTE, "load",
-		     "see with top what keeps that machine busy; if it must stay, set a longer "
-		     "lease-ms on all replicas: ChubbyBusyMachine in docs/operations.md",
+		     "use top to find what keeps that machine busy; if the load must stay, set a "
+		     "longer lease-ms on all replicas: ChubbyBusyMachine in docs/operations.md",
 		     "replica %" PRIu32 " was late by %" PRId64
 		     " ms or more in hearing the others, in the last minute; a master that is "
 		     "late by %" PRId64 " ms is replaced",
@@ -462,7 +462,7 @@ static void look_at_links(const struct diagnosis *p, const struct asked *a, stru
 		/* A replica that answers nobody was reported already. */
 		if (s->link_trouble.size > 0 && answer_of(p, s->id) != NULL)
 			find(f, VERDICT_WRONG, "network",
-			     "see to names, firewalls and certificates between the two",
+			     "check DNS, firewalls and certificates between the two",
 			     "replica %" PRIu32 " does not reach replica %" PRIu32 " at %.*s: %.*s",
 			     a->reply.status.replica.n, s->id.n, (int)s->peer_address.size,
 			     (const char *)s->peer_address.data, (int)s->link_trouble.size,
@@ -575,7 +575,7 @@ static void look_at_backups(const struct diagnosis *p, const struct asked *a, st
 	if (a->reply.status.backup_failures > 0)
 		find(f, VERDICT_WRONG, "backups",
 		     "make one now: chubby backup FILE; then fix what the log of the replica says",
-		     "replica %" PRIu32 " failed to make a scheduled one, %" PRIu32
+		     "replica %" PRIu32 " failed to make a scheduled backup, %" PRIu32
 		     " times since the last good one",
 		     a->reply.status.replica.n, a->reply.status.backup_failures);
 }
@@ -686,7 +686,7 @@ static void look_at_restore(const struct diagnosis *p, struct findings *f)
 
 	if (left_ns > 0)
 		find(f, VERDICT_NOTE, "restore",
-		     "wait, so that the holders of the old cell have the time to stop",
+		     "wait, so that the old cell's lock holders have time to stop",
 		     "the cell was restored, and grants no locks for another %.0f s",
 		     (double)left_ns / NS_PER_S);
 	end_part(f, "restore", NULL);
@@ -798,10 +798,10 @@ static void look_at_names(const struct diagnosis *p, struct findings *f)
 		places_find(&a, LOOKUP_PATIENCE_S, &found);
 		if (found.trouble[0] != '\0')
 			find(f, VERDICT_WRONG, "names",
-			     "see to DNS or /etc/hosts, on this machine and those of all clients",
+			     "check DNS or /etc/hosts, on this machine and on all clients",
 			     "%s: %s", a.host, found.trouble);
 	}
-	end_part(f, "names", "all addresses are found from here");
+	end_part(f, "names", "all addresses resolve on this machine");
 }
 
 static void look_at_session_files(struct findings *f)
@@ -824,8 +824,8 @@ static void look_at_this_machine(struct findings *f)
 
 	if (adjtimex(&t) == TIME_ERROR || (t.status & STA_UNSYNC) != 0)
 		find(f, VERDICT_NOTE, "this clock", "start chrony or systemd-timesyncd",
-		     "no time service keeps the clock of this machine right");
-	end_part(f, "this clock", "a time service keeps it right");
+		     "the clock of this machine is not synchronized");
+	end_part(f, "this clock", "it is synchronized by a time service");
 	look_at_session_files(f);
 }
 
@@ -841,14 +841,14 @@ static void look_at_each(const struct diagnosis *p, struct findings *f)
 		{look_at_trouble, "trouble", "no replica complains"},
 		{look_at_links, "network", "the replicas reach each other"},
 		{look_at_replication, "replication", NULL},
-		{look_at_clock, "clocks", "those of the replicas agree with this one"},
+		{look_at_clock, "clocks", "the replicas' clocks agree with this machine's"},
 		{look_at_disk, "disks", "fast enough, with room"},
 		{look_at_loop, "load", "the replicas hear each other in time"},
 		{look_at_files, "open files", "enough are allowed"},
-		{look_at_certificate, "certificates", "those of the replicas do not expire soon"},
+		{look_at_certificate, "certificates", "no replica's certificate expires soon"},
 		/* Older replicas do not report an open page, so silence proves nothing. */
 		{look_at_web, "status page", NULL},
-		{look_at_backups, "backups", "no scheduled one failed"},
+		{look_at_backups, "backups", "no scheduled backup failed"},
 		{look_at_version, "versions", "all the same"},
 	};
 

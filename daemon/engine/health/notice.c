@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 static const char majority_lost[] =
-	"a majority of the replicas lost its Paxos state, so the cell stops instead of "
-	"forgetting what it said. Keep all data directories as they are, and restore a backup";
+	"a majority of the replicas lost its Paxos state, so the cell stops instead of losing "
+	"acknowledged writes. Keep all data directories as they are, and restore a backup";
 
 /* Counts the voters that lost their memory, this one included. What a silent replica said last
  * still holds. */

@@ -182,7 +182,7 @@ static bool search_file(struct search *s, uint32_t at)
 		return false;
 	}
 	if (!is_list(n)) {
-		note_trouble(s, at, "is larger than 64 KiB, and counts for nobody");
+		note_trouble(s, at, "is larger than 64 KiB, so it grants no access");
 		return false;
 	}
 	file = acl_index_file(s->a->index, n);
@@ -288,8 +288,7 @@ static bool is_always_administrator(const struct access *a, struct bytes princip
 				    struct access_why *why)
 {
 	if (a->config.open) {
-		access_say(why, "this cell takes clients without certificates, and lets them do "
-				"everything");
+		access_say(why, "this cell gives full access to clients without certificates");
 		return true;
 	}
 	if (principal.size == 0)
@@ -336,11 +335,13 @@ bool access_may(const struct access *a, struct bytes principal, struct bytes pat
 	if (is_always_administrator(a, principal, ret_why))
 		return true;
 	if (principal.size == 0) {
-		access_say(ret_why, "nobody may do anything here without a name");
+		access_say(ret_why, "anonymous clients are not permitted");
 		return false;
 	}
 	if (acl[use].size == 0 && !only_administrators) {
-		access_say(ret_why, "the node names no ACL for that, so that every principal may");
+		access_say(
+			ret_why,
+			"the node has no ACL for this operation, so every principal is permitted");
 		return true;
 	}
 	if (acl[use].size > 0 && search(&s, a, principal, acl[use], ret_why != NULL)) {

@@ -89,14 +89,16 @@ static enum error check_name(const struct master *m, const struct request *r,
 	if (m->config.access.open)
 		return ERROR_OK;
 	if (r->principal.size == 0) {
-		access_say(why,
-			   "this cell wants to know who asks: show a certificate that it trusts");
+		access_say(
+			why,
+			"this cell requires authentication: present a certificate that it trusts");
 		return ERROR_UNAUTHENTICATED;
 	}
 	if (r->principal.size > CELL_TEXT_MAX_BYTES || !text_valid(r->principal)) {
-		access_say(why,
-			   "the name in the certificate is longer than %d bytes, or no UTF-8 text",
-			   CELL_TEXT_MAX_BYTES);
+		access_say(
+			why,
+			"the name in the certificate is longer than %d bytes, or is not UTF-8 text",
+			CELL_TEXT_MAX_BYTES);
 		return ERROR_UNAUTHENTICATED;
 	}
 	return ERROR_OK;

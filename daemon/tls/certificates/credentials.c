@@ -238,11 +238,12 @@ char *credentials_common_authority(const struct credentials *a, const struct cre
 char *credentials_own_trouble(const struct credentials *c, bool both)
 {
 	if (X509_check_purpose(c->own, X509_PURPOSE_SSL_SERVER, 0) != 1)
-		return mem_strdup("its certificate is not made for a server (extended key usage "
+		return mem_strdup("its certificate is not valid for a server (extended key usage "
 				  "serverAuth)");
 	if (both && X509_check_purpose(c->own, X509_PURPOSE_SSL_CLIENT, 0) != 1)
-		return mem_strdup("its certificate is not made for a client, which each replica is "
-				  "to the others (extended key usage clientAuth)");
+		return mem_strdup(
+			"its certificate is not valid for a client, although replicas connect to "
+			"each other as clients (extended key usage clientAuth)");
 	return credentials_self_test(c);
 }
 
@@ -250,10 +251,11 @@ char *credentials_client_notice(const struct credentials *c)
 {
 	if (X509_check_purpose(c->own, X509_PURPOSE_SSL_CLIENT, 0) == 1)
 		return NULL;
-	return mem_format("the certificate in %s is made for a server alone: if this replica loses "
-			  "its disk, the others will not let it come back by itself. Take one that "
-			  "is also made for a client (extended key usage clientAuth)",
-			  c->directory);
+	return mem_format(
+		"the certificate in %s is valid only for a server: if this replica loses "
+		"its disk, the others will not let it come back by itself. Use one that is also "
+		"valid for a client (extended key usage clientAuth)",
+		c->directory);
 }
 
 /* ---- authorities that `chubby pki` made ------------------------------------------------------ */
@@ -306,8 +308,8 @@ char *credentials_pki_mistake(const struct credentials *clients, const struct cr
 	if (are_by_pki(clients, "peers of ", cell, named) &&
 	    are_by_pki(peers, "clients of ", cell, named))
 		return mem_format(
-			"the directories of tls and tls-peer are exchanged, and no client "
-			"will be believed: set tls = %s, and tls-peer = %s",
+			"the directories of tls and tls-peer are swapped, so no client can "
+			"authenticate: set tls = %s, and tls-peer = %s",
 			peers->directory, clients->directory);
 	if (!are_by_pki(clients, "clients of ", cell, named) ||
 	    bytes_equal(bytes_of_text(named), cell))

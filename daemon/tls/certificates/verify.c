@@ -33,12 +33,12 @@ static char *refusal_of(const struct credentials *c, const X509_STORE_CTX *conte
 					subject, other, when);
 	case X509_V_ERR_CERT_NOT_YET_VALID:
 		text_of_time(unix_s_of(X509_get0_notBefore(at)), when);
-		return mem_format("the certificate of %s%s is not valid before %s; is a clock "
-				  "wrong?",
-				  subject, own ? "" : ", or that of its authority,", when);
+		return mem_format(
+			"the certificate of %s%s is not valid before %s; check the clocks", subject,
+			own ? "" : ", or that of its authority,", when);
 	case X509_V_ERR_INVALID_PURPOSE:
 		if (own)
-			return mem_format("the certificate of %s is not made for a %s", subject,
+			return mem_format("the certificate of %s is not valid for a %s", subject,
 					  serves ? "server" : "client");
 		break;
 	case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
@@ -91,10 +91,10 @@ static X509 *verify_chain(const struct credentials *c, const struct certificate_
 	X509 *certificate = own != NULL ? sk_X509_shift(own) : NULL;
 
 	if (certificate == NULL)
-		*ret_refusal = mem_strdup("a certificate that cannot be read was shown");
+		*ret_refusal = mem_strdup("the presented certificate cannot be parsed");
 	else if (!verify_begin(c, context, certificate, others, now_unix_s, serves))
-		*ret_refusal = mem_strdup("OpenSSL checks no certificate on this replica's "
-					  "machine");
+		*ret_refusal = mem_strdup(
+			"OpenSSL cannot verify certificates on this replica's machine");
 	else if (X509_verify_cert(context) == 1)
 		*ret_until_unix_s = first_end_unix_s(X509_STORE_CTX_get0_chain(context));
 	else
@@ -120,7 +120,7 @@ void verify_client(const struct credentials *c, const struct certificate_chain *
 
 	if (shown->certificate.size == 0) {
 		v.refusal = mem_strdup(
-			"the client showed no certificate, and this cell serves only "
+			"the client presented no certificate, and this cell serves only "
 			"clients with one");
 		*ret_verdict = v;
 		return;
@@ -223,7 +223,7 @@ char *tls_verify_peer(const struct credentials *c, const struct certificate_chai
 	uint64_t named;
 
 	if (shown->certificate.size == 0)
-		return mem_strdup("the other side showed no certificate");
+		return mem_strdup("the peer presented no certificate");
 	certificate = verify_chain(c, shown, now_unix_s, serves, &until_unix_s, &refusal);
 	if (certificate == NULL)
 		return refusal;

@@ -120,7 +120,7 @@ def status(c):
                 says=f"two cells: {c.servers.split(',')[0]} of local, {at} of other")
     with socket.create_server(("127.0.0.1", 0)) as mute, socket.socket() as free:
         free.bind(("127.0.0.1", 0))
-        for at, says in ((f"127.0.0.1:{mute.getsockname()[1]}", "something listens there"),
+        for at, says in ((f"127.0.0.1:{mute.getsockname()[1]}", "accepted the connection"),
                          (f"127.0.0.1:{free.getsockname()[1]}", "nothing listens there"),
                          ("nowhere.invalid:7401", "cannot be resolved")):
             r = refused(c, 69, "status", "--servers", at, says="none of 1 servers")

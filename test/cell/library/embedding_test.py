@@ -135,7 +135,7 @@ def policy():
         env = dict(c.env, OPENSSL_CONF=path)
         r = subprocess.run([cells.CHUBBY, "ls"], env=env, capture_output=True, text=True,
                            timeout=30)
-        assert r.returncode > 0 and "OpenSSL makes no TLS" in r.stderr, r
+        assert r.returncode > 0 and "OpenSSL cannot set up TLS" in r.stderr, r
         files = os.path.join(c.data, "tls", "1")
         r = subprocess.run([cells.CHUBBYD, "run", "--check", "--data", os.path.join(c.data, "1"),
                             "--tls", f"{files}/client-port", "--tls-peer", f"{files}/peer-port"],

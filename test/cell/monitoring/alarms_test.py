@@ -154,7 +154,7 @@ def disk_full():
             # On a busy machine the disks of the others may be named as slow.
             (disk,) = (x for x in doctor.found(findings, "disks", "wrong")
                        if f"replica {victim} " in x["finding"])
-            assert "make room" in disk["advice"], disk
+            assert "free space" in disk["advice"], disk
             doctor.has_advice(findings)
             at = f'{{instance="127.0.0.1:{c.base + 200 + victim}"}}'
             free = os.statvfs(data)

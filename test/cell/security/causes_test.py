@@ -42,7 +42,7 @@ def causes():
             # A tool that waited for this timeout would hang the test.
             assert tells(way, "deceived/ca.crt: clients of peers (20", "1h", tls=c.path("deceived"))
             assert tells(way, "not for localhost but for 127.0.0.1", "1h", servers=by_name)
-            cells.wait_for("the cause", lambda: tells(way, "may want TLS: say --tls", "1", tls=""))
+            cells.wait_for("the cause", lambda: tells(way, "requires TLS, use --tls", "1", tls=""))
 
 
 @case
@@ -57,7 +57,7 @@ def last_attempt():
         if relay.accepted < 2 or p.poll() is not None:
             raise cases.Late("the timeout came before the second attempt")
         said = p.communicate(timeout=30)[1]
-        assert "it may want TLS" in said, said
+        assert "if it requires TLS" in said, said
 
 
 @case
@@ -85,7 +85,7 @@ def sockets():
         for way in WAYS:
             c.chubby(*way, servers=there, tls="")
             c.chubby(*way, servers=other)
-        cells.wait_for("the cause", lambda: "it may want TLS" in c.refuses(
+        cells.wait_for("the cause", lambda: "if it requires TLS" in c.refuses(
             69, "", "ls", "/ls/peers", "--timeout", "1", servers=other, tls=""))
         # Without a session one is known by the same name as with one.
         for servers, name in (there, f"uid:{os.getuid()}"), (f"{there},{c.servers}", administrator):
@@ -95,7 +95,7 @@ def sockets():
         said = c.chubby("status", servers=there, tls="").stdout
         assert "available, tolerates 1" in said, said
         assert said.count("wants a certificate") == 2 and "unreachable" not in said, said
-        c.refuses(77, "the master, wants a certificate", "status", servers=other, tls="")
+        c.refuses(77, "the master, requires a certificate", "status", servers=other, tls="")
         holder = c.hold_lock("/ls/peers/a", CHUBBY_SERVERS=f"{there},{c.servers}")
         held = holders(c)
         # By the socket it would be another user, and have to end with this master.

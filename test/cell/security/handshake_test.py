@@ -56,7 +56,7 @@ def peer_port():
     with encrypted() as c:
         port, stranger = c.base + 101, foreign(c, "stranger", "replica", "2", "127.0.0.1")
         assert speaks_http2(port, c.tls_of(1) + "/peer-port")
-        for directory, words in ((None, "the other side showed no certificate"),
+        for directory, words in ((None, "the peer presented no certificate"),
                                  (stranger + "/peer-port", "replica/2 comes from the authority"),
                                  (c.certificate("anna"), "anna comes from the authority")):
             def is_logged(directory=directory, words=words):
@@ -116,7 +116,7 @@ def client_port():
         assert speaks_http2(c.base + 1, anna)
         said = c.chubby("acl", "check", "/ls/peers", "--json", tls=anna).stdout
         assert json.loads(said)["principal"] == "spiffe://peers/client/anna"
-        for who, words in ((None, "it showed no certificate"),
+        for who, words in ((None, "it presented no certificate"),
                            (stranger, "the certificate of spiffe://peers/client/ben comes from"),
                            (expired, "the certificate of spiffe://peers/client/old expired on")):
             assert not speaks_http2(c.base + 1, who)

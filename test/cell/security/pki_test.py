@@ -355,7 +355,7 @@ def dev():
     with cells.Cell(replicas=3, tls=True) as c:
         authority, more = f"{c.data}/tls/authority", f"{c.data}/more"
         said = c.chubby("status", "--tls", "", "--timeout", "10", check=False)
-        assert said.returncode == 77 and "it may want TLS" in said.stderr, said
+        assert said.returncode == 77 and "if it requires TLS" in said.stderr, said
         assert core_limit(c.pid(1)) == ("0", "0"), "a core file would hold keys"
         pki(c.data, "issue", "client", "more", "--pki", authority, "--out", more)
         c.chubby("put", "/ls/local/a", "1", "--tls", more)

@@ -133,7 +133,7 @@ def refused():
                               "-cipher", "ALL@SECLEVEL=0"], text=True, check=False,
                              stdin=subprocess.DEVNULL, capture_output=True, timeout=60)
         assert "alert protocol version" in old.stderr, old
-        c.wait_logged(1, "it speaks only a TLS that is too old here")
+        c.wait_logged(1, "its TLS version is too old")
         assert c.chubby("ls", "/ls/peers", tls=anna).stdout == ""
         beside = f"unix:{c.data}/{c.wait_master()}.socket"
         assert c.chubby("ls", "/ls/peers", tls="", servers=beside).stdout == ""
@@ -201,7 +201,7 @@ def exchanged():
         c.wait_logged(3, "does not name lock3.example")
         clients, peers = c.tls_options(3)[1::2]
         restart("--tls", peers, "--tls-peer", clients)
-        c.wait_logged(3, "the directories of tls and tls-peer are exchanged")
+        c.wait_logged(3, "the directories of tls and tls-peer are swapped")
         c.pki("init", c.path("paris"), "--cell", "paris")
         c.pki("issue", "replica", "3", "127.0.0.1", "--pki", c.path("paris"), "--out",
               c.tls_of("paris"))
@@ -219,7 +219,7 @@ def unfit():
                 (("--tls", f"{own}/client-port", "--tls-peer", f"{own}/client-port"),
                  ["share the authority"]),
                 (("--tls", c.certificate("anna"), "--tls-peer", f"{own}/peer-port"),
-                 ["not made for a server"]),
+                 ["not valid for a server"]),
                 (("--tls", "/nowhere", "--tls-peer", f"{own}/peer-port"),
                  ["/nowhere/tls.crt", "No such file"])):
             p = subprocess.run([cells.CHUBBYD, "run", "--data", c.directory(1), *options],
@@ -259,9 +259,9 @@ def of_others():
         certify(c, "client", "serverAuth", "rsa:2048")
         p = subprocess.run([*run, "--check"], timeout=30, capture_output=True, text=True,
                            check=False)
-        assert p.returncode == 0 and "made for a server alone" in p.stdout, p.stdout
+        assert p.returncode == 0 and "valid only for a server" in p.stdout, p.stdout
         come_back(c, 3)
-        c.wait_logged(3, "made for a server alone")
+        c.wait_logged(3, "valid only for a server")
 
 
 def speaks(port, version):

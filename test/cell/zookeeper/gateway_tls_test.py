@@ -92,7 +92,7 @@ def refusals(c):
             zk.dial(g.address) as stalled:
         stalled.sendall(b"\x16\x03\x01")
         for tls, words in [(None, "it does not speak TLS"), (stranger, "which is not among those"),
-                           (context(good), "it showed no certificate")]:
+                           (context(good), "it presented no certificate")]:
             assert not client_or_none(g.address, tls)
             g.wait_logged(words)
         assert "\nlines" not in g.log()

@@ -43,7 +43,7 @@ static void the_kind_decides(void **state)
 	assert_non_null(strstr(general, "see its log"));
 	while (s.trouble_kind++ < WIRE_TROUBLE_STATE_DIFFERS) {
 		assert_string_not_equal(doctor_advice(&s, true), general);
-		assert_int_equal(strstr(doctor_advice(&s, true), "for good") != NULL,
+		assert_int_equal(strstr(doctor_advice(&s, true), "permanently") != NULL,
 				 s.trouble_kind == WIRE_TROUBLE_REMOVED);
 	}
 }

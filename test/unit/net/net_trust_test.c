@@ -154,12 +154,12 @@ static void test_refusals(void **state)
 		      &(struct certificate_chain){bytes_of_text("-----BEGIN CERTIFICATE-----\n"),
 						  BYTES_NONE},
 		      w->now_s, &v);
-	expect_words(v.refusal, WORDS("cannot be read"));
+	expect_words(v.refusal, WORDS("cannot be parsed"));
 	client_verdict_release(&v);
 
 	judge(w, &w->other, wish, w->now_s, NULL, WORDS("urn:x", "\"CN = other\"", "ca.crt"));
 	judge(w, NULL, wish, w->now_s, NULL, WORDS("urn:x", "\"CN = c\"", "ca.crt"));
-	judge(w, &w->authority, server, w->now_s, NULL, WORDS("urn:s", "not made for a client"));
+	judge(w, &w->authority, server, w->now_s, NULL, WORDS("urn:s", "not valid for a client"));
 	judge(w, &w->authority, wish, w->now_s + 366 * PKI_DAY_S, NULL,
 	      WORDS("urn:x", "expired on 20", "UTC"));
 	judge(w, &w->authority, wish, w->now_s - 2 * PKI_DAY_S, NULL, WORDS("not valid before"));
@@ -248,8 +248,8 @@ static void test_peers(void **state)
 	judge_peer(w, "IP:10.0.0.2", BOTH, true, 2, "10.0.0.2", NULL);
 	judge_peer(w, "IP:10.0.0.2", BOTH, true, 2, "10.0.0.3", WORDS("neither"));
 	judge_peer(w, "DNS:b.example", BOTH, false, 0, "", NULL);
-	judge_peer(w, two, "clientAuth", true, 2, "h", WORDS("not made for a server"));
-	judge_peer(w, two, "serverAuth", false, 2, "h", WORDS("not made for a client"));
+	judge_peer(w, two, "clientAuth", true, 2, "h", WORDS("not valid for a server"));
+	judge_peer(w, two, "serverAuth", false, 2, "h", WORDS("not valid for a client"));
 }
 
 /* ---- directories ---------------------------------------------------------------------------- */
@@ -315,9 +315,9 @@ static void test_unusable_certificates(void **state)
 	expect_unusable(w, weak, NULL, false, WORDS("key too small", "2048 bits"));
 	expect_unusable(w, good, &above, false, WORDS("key too small", "2048 bits"));
 	expect_unusable(w, server, NULL, false, NULL);
-	expect_unusable(w, server, NULL, true, WORDS("not made for a client"));
+	expect_unusable(w, server, NULL, true, WORDS("not valid for a client"));
 	good.usage = "clientAuth";
-	expect_unusable(w, good, NULL, false, WORDS("not made for a server"));
+	expect_unusable(w, good, NULL, false, WORDS("not valid for a server"));
 	pki_release(&above);
 }
 
@@ -335,7 +335,7 @@ static void test_server_alone(void **state)
 	pki_directory(w->directory, &own, NULL, &w->authority);
 	t = load(w->directory);
 	notice = credentials_client_notice(t);
-	expect_words(notice, WORDS(w->directory, "made for a server alone", "clientAuth"));
+	expect_words(notice, WORDS(w->directory, "valid only for a server", "clientAuth"));
 	free(notice);
 	credentials_unref(t);
 	pki_release(&own);

@@ -156,7 +156,7 @@ static void refused_servers(void **state)
 		{GOOD_NAMES, true, -HOUR, HOUR, "/ca.crt: another authority"},
 		{"DNS:lock2.example,IP:10.0.0.2", false, -HOUR, HOUR,
 		 "its certificate is not for 127.0.0.1 but for lock2.example, 10.0.0.2"},
-		{NULL, false, -HOUR, HOUR, "not for 127.0.0.1: it names no host at all"},
+		{NULL, false, -HOUR, HOUR, "not for 127.0.0.1: it contains no host name"},
 	};
 	struct setup *s = *state;
 
@@ -187,9 +187,9 @@ static void other_servers(void **state)
 		bool secure;
 		const char *wanted;
 	} rows[] = {
-		{{.certificate = NULL}, true, "it speaks plain text, and TLS is asked for"},
-		{{.certificate = &own}, false, "TLS: say --tls, or set CHUBBY_TLS"},
-		{{.certificate = &own, .newest = TLS1_1_VERSION}, true, "no TLS as new as 1.2"},
+		{{.certificate = NULL}, true, "the server does not use TLS"},
+		{{.certificate = &own}, false, "TLS: use --tls, or set CHUBBY_TLS"},
+		{{.certificate = &own, .newest = TLS1_1_VERSION}, true, "does not support TLS 1.2"},
 		{{.certificate = &own, .newest = TLS1_2_VERSION}, true, ""},
 		{{.certificate = &own, .no_http2 = SSL_TLSEXT_ERR_NOACK}, true, "but not gRPC"},
 		{{.certificate = &own, .no_http2 = SSL_TLSEXT_ERR_ALERT_FATAL},
@@ -262,7 +262,7 @@ static void bad_files(void **state)
 	snprintf(directory, sizeof(directory), "%s/ca.crt", s->directory);
 	assert_int_equal(mkfifo(directory, 0600), 0);
 	assert_false(credentials_check(s->directory, trouble));
-	expect_text(trouble, "/ca.crt: it is no file");
+	expect_text(trouble, "/ca.crt: it is not a file");
 	file_remove(s->directory, "ca.crt");
 	certificate_write(&s->authority, s->directory, "ca.crt");
 	assert_true(credentials_check(s->directory, trouble));
