@@ -41,6 +41,7 @@ nav:
       - Glossary: docs/glossary.md
       - Changelog: CHANGELOG.md
   - Guides:
+      - docs/locks.md
       - docs/claims.md
       - docs/per-key-locks.md
       - docs/fencing.md

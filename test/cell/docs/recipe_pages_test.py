@@ -64,6 +64,12 @@ def overview():
 
 
 @case
+def locks():
+    """the guide to locks acquires a lock, finds it busy, and handles its loss"""
+    follow("locks")
+
+
+@case
 def leader_election():
     """a standby takes over from a leader that stops"""
     follow("recipes/leader-election")
