@@ -13,7 +13,7 @@ from lib.cell import TOP
 
 RUNNER = ["test/run", "test/plan", "test/results", "test/timed", "test/runner/parts.py",
           "test/runner/records.py", "test/runner/released.py", "deploy/packages.sh",
-          "deploy/dependencies.sh"]
+          "deploy/dependencies.sh", "meson_options.txt"]
 # Each test notes that it ran, and then does what the untracked file NAME.sh says.
 MESON = """project('small')
 foreach name : ['first', 'second']

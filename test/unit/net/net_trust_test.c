@@ -384,7 +384,7 @@ static void test_pki_mistakes(void **state)
 	} rows[] = {
 		{"clients of a, 2026", "URI:spiffe://a", "peers of a, 2026", "a", NULL},
 		{"clients of a, 2026", "URI:spiffe://a", "peers of a, 2026", "b", "the cell a"},
-		{"peers of a, 2026", "URI:spiffe://a", "clients of a, 2026", "a", "exchanged"},
+		{"peers of a, 2026", "URI:spiffe://a", "clients of a, 2026", "a", "swapped"},
 		{"Example", "URI:spiffe://a", "peers of a, 2026", "b", NULL},
 		{"clients of a, 2026", "DNS:a", "peers of a, 2026", "b", NULL},
 	};

@@ -188,7 +188,7 @@ static void other_servers(void **state)
 		const char *wanted;
 	} rows[] = {
 		{{.certificate = NULL}, true, "the server does not use TLS"},
-		{{.certificate = &own}, false, "TLS: use --tls, or set CHUBBY_TLS"},
+		{{.certificate = &own}, false, "requires TLS, use --tls or set CHUBBY_TLS"},
 		{{.certificate = &own, .newest = TLS1_1_VERSION}, true, "does not support TLS 1.2"},
 		{{.certificate = &own, .newest = TLS1_2_VERSION}, true, ""},
 		{{.certificate = &own, .no_http2 = SSL_TLSEXT_ERR_NOACK}, true, "but not gRPC"},
