@@ -88,7 +88,7 @@ class GuardTest {
         };
         assertTrue(client.delete(lock.fenceName()));
         assertFalse(wasHeld.get());
-        assertTrue(lock.whenLost().toCompletableFuture().get().contains("deleted"));
+        assertTrue(lock.whenLost().toCompletableFuture().get().contains("asked to delete"));
     }
 
     @Test
