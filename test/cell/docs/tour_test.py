@@ -92,6 +92,9 @@ def follow(page, at_least):
 def readme():
     """the commands of the README succeed, and print what it shows"""
     follow("README.md", 6)
+    with open(os.path.join(TOP, "README.md"), encoding="utf-8") as f:
+        (program,) = re.findall(r"```python\n(.*?)```", f.read(), re.S)
+    assert any(program in command for command, _ in steps("docs/tour.md")), "the tour must run it"
 
 
 @case
