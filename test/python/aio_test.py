@@ -49,6 +49,7 @@ def same_names():
         if name == "Client":  # A loop does not go on in a forked child.
             theirs["data_watch"].remove("after_fork")
             theirs["children_watch"].remove("after_fork")
+            theirs["members_watch"].remove("after_fork")
         assert ours == theirs, name
 
 
