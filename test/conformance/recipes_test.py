@@ -224,7 +224,7 @@ def all_see(watchers, wanted, seconds=ANSWER_S):
     try:
         cells.wait_for("the lists", lambda: all(w.list == wanted for w in watchers), seconds)
     except AssertionError as error:
-        differences = [sorted((w.list or set()) ^ wanted)[:5] for w in watchers]
+        differences = {" ".join(sorted((w.list or set()) ^ wanted)[:5]) for w in watchers}
         raise AssertionError(f"{error}; they differ in {differences}") from None
 
 
@@ -316,7 +316,7 @@ def cost_of_a_change(commands):
 @case
 def large_service(commands):
     """a failover removes no member, changes reach all watchers, and a partition heals by itself"""
-    lease_s = 12 if cases.LONG else 8
+    lease_s = 12 if cases.NIGHTLY else 8
     with playing(commands, lease_s, replicas=3) as (s, drivers), contextlib.ExitStack() as stack:
         turns, members = itertools.cycle(drivers.values()), set()
         for n in range(MEMBERS // 2):
@@ -340,6 +340,8 @@ def large_service(commands):
         assert not any(w.missed for w in watchers + relayed), "a living member was missing"
         print(f"{len(members)} members, {len(watchers)} watchers: one change takes",
               *(f"{delay:.3f}" for delay in delays), "s")
+        for relay in s.relays.values():
+            relay.accepts_while_cut = False  # Hundreds of retries would use up its descriptors.
         s.cut_off()
         all_see(watchers, [], 2 * lease_s + ANSWER_S)
         assert not any(w.missed for w in relayed), "a watcher dropped its list in the outage"
