@@ -10,6 +10,7 @@ import contextlib
 import hashlib
 import itertools
 import os
+import signal
 import time
 
 from clients import CLIENTS
@@ -22,6 +23,9 @@ NAMES = option("clients", "c,python,go,java").split(",")
 TLS = bool(option("tls", 0, nightly=1))
 MEMBERS = option("members", 24, nightly=1000)
 WATCHERS = option("watchers", 8, nightly=100)
+# A relay needs four threads for each connection. Further members connect directly, and are paused
+# instead of being cut off.
+RELAYED_PROCESSES = 12
 SERVICE = "/ls/local/services/web"
 ids = (f"n{n}" for n in itertools.count())
 
@@ -188,12 +192,18 @@ class Watcher:
         self.list = set(rest.split()) if what == "members" else {f"failed {rest}"}
         self.missed |= self.must_have - self.list
 
+    def stop(self):
+        self.driver.listeners[self.name] = lambda *_: None
+
 
 class ToolWatcher(Watcher, Program):
     def __init__(self, s):
         self.list, self.at, self.must_have, self.missed = None, 0, set(), set()
         Program.__init__(self, [cells.CHUBBY, "members", "--servers", s.direct(), "--timeout", "60",
                                 "--watch", SERVICE], s.cell.env)
+
+    def stop(self):
+        self.process.kill()
 
     def read(self):
         lines = []
@@ -211,9 +221,9 @@ def register(d, name, value):
     return own
 
 
-def tool_member(s, stack, value):
+def tool_member(s, stack, value, *options):
     member = Program([cells.CHUBBY, "register", "--lease", str(s.lease_s), "--timeout", "120",
-                      SERVICE, value], s.cell.env)
+                      *options, SERVICE, value], s.cell.env)
     stack.callback(member.process.wait)
     stack.callback(member.process.kill)
     return member
@@ -318,11 +328,14 @@ def large_service(commands):
     """a failover removes no member, changes reach all watchers, and a partition heals by itself"""
     lease_s = 12 if cases.NIGHTLY else 8
     with playing(commands, lease_s, replicas=3) as (s, drivers), contextlib.ExitStack() as stack:
-        turns, members = itertools.cycle(drivers.values()), set()
+        turns, members, unrelayed = itertools.cycle(drivers.values()), set(), []
         for n in range(MEMBERS // 2):
             d = next(turns)
             d.expect(register(d, f"m{n}", f"10.0.0.1:{n}"), "written")
-            tool_member(s, stack, f"10.0.0.2:{n}")
+            if n < RELAYED_PROCESSES:
+                tool_member(s, stack, f"10.0.0.2:{n}")
+            else:
+                unrelayed.append(tool_member(s, stack, f"10.0.0.2:{n}", "--servers", s.direct()))
             members |= {f"m{n}=10.0.0.1:{n}", f"10.0.0.2:{n}=10.0.0.2:{n}"}
         outside = itertools.cycle(start(s, commands, CHUBBY_SERVERS=s.direct()).values())
         watchers = [Watcher(next(outside)) for _ in range(WATCHERS // 2)]
@@ -340,12 +353,18 @@ def large_service(commands):
         assert not any(w.missed for w in watchers + relayed), "a living member was missing"
         print(f"{len(members)} members, {len(watchers)} watchers: one change takes",
               *(f"{delay:.3f}" for delay in delays), "s")
-        for relay in s.relays.values():
-            relay.accepts_while_cut = False  # Hundreds of retries would use up its descriptors.
+        # Parsing a thousand lists from each watcher would starve the relays of this process.
+        for w in watchers[len(drivers):-1]:
+            w.stop()
+        watchers[len(drivers):-1] = []
         s.cut_off()
+        for member in unrelayed:
+            member.process.send_signal(signal.SIGSTOP)
         all_see(watchers, [], 2 * lease_s + ANSWER_S)
         assert not any(w.missed for w in relayed), "a watcher dropped its list in the outage"
         s.mend()
+        for member in unrelayed:
+            member.resume()
         began = time.monotonic()
         all_see(watchers + relayed, members, 2 * ANSWER_S)
         print(f"all members returned {time.monotonic() - began:.1f} s after the partition")

@@ -97,7 +97,6 @@ class Relay:
         self.line = threading.Lock()
         self.open = threading.Event()  # while it is clear, bytes wait, and connections hang
         self.open.set()
-        self.accepts_while_cut = True  # If not, new connections wait in the kernel's backlog.
         self.generation = 0
         self.late = []
         self.accepted = 0
@@ -143,8 +142,6 @@ class Relay:
             except OSError:
                 return
             self.accepted += 1
-            if not self.accepts_while_cut:
-                self.open.wait()
             if self.greets:
                 threading.Timer(3 * self.delay_s, self.connect, (client,)).start()
             else:
