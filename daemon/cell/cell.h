@@ -178,13 +178,13 @@ enum entry_kind {
 	ENTRY_KIND_END,
 };
 
-/* What the table in entries/rules.c says about a type. */
+/* Properties of an entry type. The table in entries/rules.c assigns them. */
 enum entry_trait {
 	ENTRY_NEEDS_SESSION = 1,
-	ENTRY_EPOCH_BOUND = 2,  /* It changes nothing in another epoch than its `guard_epoch`. */
-	ENTRY_CHANGES_DATA = 4, /* It may have waited for the readers of caches. */
-	ENTRY_BATCHED = 8,      /* Its `batch` limits its work. */
-	/* The master proposes it again if the log refuses it. Such an entry points to nothing but
+	ENTRY_EPOCH_BOUND = 2,  /* The entry takes effect only in its `guard_epoch`. */
+	ENTRY_CHANGES_DATA = 4, /* The entry may have to wait for cache invalidations. */
+	ENTRY_BATCHED = 8,      /* The field `batch` limits the entry's work. */
+	/* The master proposes the entry again if the log refuses it. Its only pointer is
 	 * the reason of a revocation. */
 	ENTRY_RETRIED = 16,
 };

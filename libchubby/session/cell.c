@@ -108,7 +108,7 @@ static bool is_taken(const struct session *s, uint32_t server)
 	return false;
 }
 
-/* Whether the application reaches the cell by an address that the cell does not advertise, such as
+/* Tells if the application reaches the cell by an address that the cell does not advertise, like
  * a mapped port, and none of the application's addresses leads to another cell now. The advertised
  * addresses may then have belonged to another cell all along, and prove nothing. */
 static bool is_behind_mapping(const struct session *s)

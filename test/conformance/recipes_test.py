@@ -284,7 +284,7 @@ def long_outage(commands):
         for w in watchers:
             w.must_have = set(members)
         s.cell.kill(1)
-        time.sleep(60)
+        time.sleep(60)  # The outage is the fault: it outlasts the lease and the grace period.
         s.cell.start(1)
         time.sleep(2 * s.lease_s)  # The abandoned sessions expire meanwhile.
         check_one_change(drivers[NAMES[0]], watchers, members)

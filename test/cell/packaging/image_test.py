@@ -135,7 +135,7 @@ def archive(b):
     user = shlex.join(chroot(root, "--userspec=1000:1000"))
     assert run(*INSIDE, root, "sh", "-ec", f"""
         {user} /chubbyd dev --data /data --replicas 3 --tls &
-        until [ -e {root}/data/env ]; do kill -0 $!; sleep 0.1; done
+        timeout 60 sh -ec "until [ -e {root}/data/env ]; do kill -0 $!; sleep 0.1; done"
         CHUBBY_TLS=/data/tls/administrator {user} /opt/bin/chubby lock --timeout 30s /ls/local/a \\
             -- /chubbyd --version
         {user} /chubbyd reload $(cat {root}/data/1/pid) >&2""") == run(cells.CHUBBYD, "--version")

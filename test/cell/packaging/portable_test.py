@@ -28,7 +28,9 @@ with chubby.testing.Cell(3, tls=True) as cell, cell.client().lock("/ls/local/job
             assert name.read() == "chubbyd\\n"
         os.kill(pid, signal.SIGKILL)
         cell.client(connect_timeout=60).create(f"/ls/local/{replica}")
+        deadline = time.monotonic() + 60
         while int((cell.directory / replica / "pid").read_text()) == pid:
+            assert time.monotonic() < deadline, f"replica {replica} was not restarted"
             time.sleep(0.05)
     who = subprocess.run(["chubby", "who", "/ls/local/job"], env={**os.environ, **cell.env},
                          check=True, capture_output=True, text=True).stdout
