@@ -1,5 +1,5 @@
-/* Describes the replicas to wire/quorum.h, from their status replies. What a replica says about
- * itself is newer than what others say about it. */
+/* Describes the replicas to wire/replicas/quorum.h, from their status replies. What a replica says
+ * about itself is newer than what others say about it. */
 #include "admin.h"
 
 const char status_certificate_advice[] = "use --tls, or set CHUBBY_TLS";

@@ -1,4 +1,5 @@
-/* Describes the replicas to wire/quorum.h, from this replica's own state and from gossip. */
+/* Describes the replicas to wire/replicas/quorum.h, from this replica's own state and from
+ * gossip. */
 #include "engine_internal.h"
 
 /* Versions that can read this format also gossip their health. */

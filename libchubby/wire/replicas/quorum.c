@@ -1,4 +1,4 @@
-#include "wire/quorum.h"
+#include "wire/replicas/quorum.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "wire/cell_plan.h"
+#include "wire/replicas/cell_plan.h"
 
 #include <string.h>
 
