@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "wire/codec.h"
 
 /* Each page of a listing gets this time again. */
 void client_call_deadline_default(struct chubby_call *call)
@@ -75,58 +76,24 @@ static void call_init(struct chubby_call *call, struct chubby *cell, struct chub
 		client_call_deadline_default(call);
 }
 
-/* Copies what the request points to, which the application owns. (A MULTI always has copies.) */
+/* Copies what the request points to, which the application owns. A MULTI already has copies. */
 static void arguments_copy(struct chubby_call *call)
 {
 	struct request *r = &call->request;
-	struct bytes *lent[3] = {NULL};
+	struct bytes *path = &call->lock.ephemeral_path;
+	const struct bytes handle = r->handle, guard = r->guard_sequencer;
 
-	switch (r->kind) {
-	case MESSAGE_OPEN:
-		lent[0] = &r->open.path;
-		lent[1] = &r->open.contents;
-		break;
-	case MESSAGE_ACQUIRE:
-		if (call->lock.ephemeral_path.size == 0)
-			return;
-		lent[0] = &call->lock.ephemeral_path;
-		lent[1] = &r->acquire.owner;
-		break;
-	case MESSAGE_CLAIM:
-	case MESSAGE_EXTEND:
-	case MESSAGE_UNCLAIM:
-		lent[0] = &r->claim.path;
-		lent[1] = &r->claim.id;
-		lent[2] = &r->claim.owner;
-		break;
-	case MESSAGE_READ:
-		lent[0] = &r->read.path;
-		break;
-	case MESSAGE_OFFER:
-		lent[0] = &r->offer.path;
-		lent[1] = &r->offer.owner;
-		break;
-	case MESSAGE_WATCH:
-		lent[0] = &r->watch.path;
-		break;
-	case MESSAGE_SET_CONTENTS:
-		lent[0] = &r->set_contents.contents;
-		break;
-	case MESSAGE_SET_ACL:
-		for (int i = 0; i < 3; i++)
-			lent[i] = &r->set_acl.acl[i];
-		break;
-	case MESSAGE_CHECK_SEQUENCER:
-		lent[0] = &r->check_sequencer.sequencer;
-		break;
-	default:
+	if (r->kind == MESSAGE_MULTI)
 		return;
-	}
-	arena_init(&call->arguments, CALL_ARGUMENTS_MAX_BYTES);
-	for (int i = 0; i < 3; i++) {
-		if (lent[i] != NULL && lent[i]->size > 0)
-			CHECK(arena_copy(&call->arguments, *lent[i], lent[i]));
-	}
+	if (call->arguments.max_bytes == 0)
+		arena_init(&call->arguments, CALL_ARGUMENTS_MAX_BYTES);
+	/* The call owns these two, so most requests on a handle need no allocation. */
+	r->handle = r->guard_sequencer = BYTES_NONE;
+	CHECK(wire_copy_request(r, &call->arguments));
+	r->handle = handle;
+	r->guard_sequencer = guard;
+	if (path->size > 0)
+		CHECK(arena_copy(&call->arguments, *path, path));
 }
 
 enum chubby_code path_argument_check(const char *verb, const char *path,

@@ -91,6 +91,12 @@ enum error wire_encode_request(const struct request *r, struct buffer *ret_bytes
 	return encode(&wire_requests[r->kind], r, ret_bytes);
 }
 
+bool wire_copy_request(struct request *r, struct arena *arena)
+{
+	CHECK(is_kind(r->kind));
+	return fields_copy(&wire_requests[r->kind], r, arena);
+}
+
 enum error wire_decode_request(enum message_kind kind, struct bytes b, struct arena *arena,
 			       struct request *ret_request, const char **ret_trouble)
 {

@@ -14,6 +14,9 @@
 
 #include "wire/message.h"
 
+/* Makes a request without arrays own its strings. Returns false if the arena is full. */
+MUST_USE bool wire_copy_request(struct request *r, struct arena *arena);
+
 /* For unary methods: the message alone, without its kind, which the method tells. Encoding
  * appends to `ret_bytes`. */
 MUST_USE enum error wire_encode_request(const struct request *r, struct buffer *ret_bytes);

@@ -118,6 +118,12 @@ MUST_USE enum error fields_decode(const struct fields *table, struct bytes b, st
 				  enum fields_mode mode, void *target, const char **ret_trouble);
 
 /*
+ * Replaces every string of `target` with a copy in the arena, and returns false if that is full.
+ * The message must have no oneof, and its arrays must be empty.
+ */
+MUST_USE bool fields_copy(const struct fields *table, void *target, struct arena *arena);
+
+/*
  * Put a message around the bytes that are appended between the two calls. `expected_bytes` is a
  * guess of its size: a good one saves moving the contents. False when the buffer is full; the
  * caller cuts it back to where it was.

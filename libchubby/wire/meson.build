@@ -1,5 +1,5 @@
 wire_lib = static_library('wire',
-  files('codec.c', 'fields_decode.c', 'fields_encode.c', 'handle.c', 'lanes.c',
+  files('codec.c', 'fields_copy.c', 'fields_decode.c', 'fields_encode.c', 'handle.c', 'lanes.c',
     'message.c', 'parts.c', 'path.c', 'replies.c', 'requests.c', 'sequencer.c', 'status.c',
     'trials.c', 'deadlocks/wait_cycles.c', 'deadlocks/wait_graph.c', 'replicas/cell_plan.c',
     'replicas/quorum.c'),
