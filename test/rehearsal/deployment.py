@@ -26,7 +26,7 @@ LIMITED = ["prlimit", f"--data={MEMORY_BYTES}"]
 
 
 class Gateway(HttpGateway):
-    """Serves ZooKeeper clients, and also HTTP clients once it is upgraded."""
+    """Serves ZooKeeper and HTTP clients."""
 
     serves = "serves ZooKeeper's clients at"
 
@@ -36,9 +36,8 @@ class Gateway(HttpGateway):
         self.zookeeper = f"127.0.0.1:{self.base + 101}"
 
     def command(self) -> list[str]:
-        http = ["--http", self.address] if self.program == cells.CHUBBYD else []
-        return [*LIMITED, self.program, "gateway", "--zookeeper", self.zookeeper, *http,
-                "--listen-web", self.web, *self.flags]
+        return [*LIMITED, self.program, "gateway", "--zookeeper", self.zookeeper,
+                "--http", self.address, "--listen-web", self.web, *self.flags]
 
 
 class Deployment(cells.Cell):

@@ -2,14 +2,17 @@
 from __future__ import annotations
 
 import random
+import signal
+import time
 
 import faults
 
 from deployment import HEALTHY_SYNC_S, MACHINES
 import neighbour
-from script import SLOW_QUORUM, Track
+from script import SLOW_QUORUM, STARVED, Track
 
 SLOW_SYNC_S, THIN_KBIT = 0.3, 100_000
+TIME_SLICE_S = 0.1  # This is the default period of the kernel's CPU quotas.
 
 
 class Faults(Track):
@@ -18,7 +21,7 @@ class Faults(Track):
     def play(self) -> None:
         self.deal([self.crash, self.partition], until=self.script.upgraded)
         self.deal([self.crash, self.partition, self.gateway_crash, self.slow_disk,
-                   self.slow_quorum, self.thin_link, self.thin_links])
+                   self.slow_quorum, self.thin_link, self.thin_links, self.starvation])
 
     def crash(self) -> None:
         with self.victim("crash") as i:
@@ -59,6 +62,19 @@ class Faults(Track):
         with self.span(SLOW_QUORUM):
             self.slow_down(*MACHINES)
 
+    def starvation(self) -> None:
+        """Only one replica runs at a time, so each is stopped for four fifths of the period."""
+        until = time.monotonic() + self.rng.uniform(20, 40)
+        with self.span(STARVED):
+            while time.monotonic() < until and not self.timeline.over.is_set():
+                for turn in list(self.c.ids):
+                    others = [p for i, p in self.c.running.copy().items() if i != turn]
+                    for process in others:
+                        process.send_signal(signal.SIGSTOP)
+                    time.sleep(TIME_SLICE_S)
+                    for process in others:
+                        process.send_signal(signal.SIGCONT)
+
     def throttle(self, *machines: int) -> None:
         """Only bulk traffic saturates such a link, so the neighbour floods the cell meanwhile."""
         for i in machines:
@@ -81,6 +97,8 @@ class Neighbour(Track):
     name = "neighbour"
 
     def play(self) -> None:
+        while not self.script.upgraded.is_set() and not self.timeline.over.wait(0.5):
+            pass
         self.deal([lambda kind=kind: self.misbehave(kind) for kind in neighbour.BEHAVIOURS])
 
     def misbehave(self, kind: str) -> None:

@@ -3,7 +3,7 @@ if sanitized
   subdir_done()
 endif
 
-rehearsal_needs = [chaos_needs, libchubby, lin_exe, conformance_clients['c']]
+rehearsal_needs = [chaos_needs, libchubby, lin_exe, conformance_clients['c'], fleet_holder]
 alias_target('rehearsal-programs', rehearsal_needs)
 test('rehearsal', find_program('run'), args: ['--minutes', '60'], suite: ['chaos', soak],
   timeout: 5400, is_parallel: false, env: cell_env, depends: rehearsal_needs)

@@ -10,6 +10,7 @@ from lib import cache_storm, cases, storm
 from lib import cell as cells
 from lib.bystander import Bystander
 
+from crowd import Crowd
 from deployment import MACHINES, Deployment
 from disruptions import Faults, Neighbour
 from gauges import Gauges, Series
@@ -39,20 +40,20 @@ class Rehearsal:
         self.storm = storm.start_clients(c, STORM_CLIENTS, c.path("storm"), seed, "--rest", "300")
         self.caches = cache_storm.CacheStorm(c, CACHE_CLIENTS, seed)
         self.tenants = Tenants(c, self.timeline, seed, commands)
+        self.crowd = Crowd(c, self.timeline)
 
     def play(self) -> None:
         timeline = self.timeline
+        self.crowd.start()
         self.tenants.start()
         self.caches.begin_pauses()
         timeline.began = time.monotonic()
-        self.script.start(Faults, Operations)
+        self.script.start(Faults, Operations, Neighbour)
         while timeline.progress() < 1 and not timeline.over.wait(0.5):
-            if self.script.upgraded.is_set() and not self.tenants.upgraded.is_set():
-                self.tenants.start_after_upgrade()
-                self.script.start(Neighbour)
             if not self.spared_logs and timeline.progress() > verdict.WINDOWS[0][0]:
                 self.spared_logs = {i: len(self.c.log(i)) for i in SPARED_MACHINES}
             self.tenants.check_moving()
+            self.crowd.check_running()
             for client in self.bystander.process, *self.storm, *self.caches.clients:
                 assert client.poll() is None, f"{os.path.basename(client.args[0])} has exited"
 
@@ -74,6 +75,8 @@ class Rehearsal:
         short = failed or ("the run is too short" if timeline.seconds < COMPLETE_FROM_S else "")
         self.check("Bystander's lock", self.check_bystander)
         self.check("Bystander's latency", verdict.check_latency, timeline, self.latency())
+        self.check("Fleet", self.crowd.check_holders)
+        self.check("Registered services", self.crowd.check_services)
         self.check("Linearizability", tenants.ledger.check_history)
         self.check("Fenced counters", tenants.ledger.check_counters)
         self.check("Lock features", self.check_storm)
@@ -131,5 +134,7 @@ class Rehearsal:
         counts = {kind: seen[kind] for kinds in KINDS.values() for kind in kinds}
         counts |= {neighbour.BEHAVIOURS[kind][1]: n for kind, n in self.script.effects.items()}
         text = ", ".join(f"{kind} {count:,}" for kind, count in counts.items())
+        assert self.script.upgraded.is_set() or self.timeline.failures, \
+            "the run ended before the upgrade was finished"
         assert not must_be_complete or all(counts.values()), f"something never happened: {text}"
         return text

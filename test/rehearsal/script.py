@@ -20,7 +20,7 @@ from deployment import MACHINES, Deployment
 import neighbour
 from timeline import PATIENCE_S, Timeline
 
-SLOW_QUORUM = "slow disks at a quorum"
+SLOW_QUORUM, STARVED = "slow disks at a quorum", "replicas starved of CPU"
 GATEWAY_OUTAGES = "gateway crash", "gateway restart"
 # A restart would hide a leak, and a replica that falls far behind restarts to install a snapshot.
 # Two replicas and one gateway are therefore spared from restarts and individual faults after this
@@ -29,7 +29,7 @@ SPARE_FROM = 0.25
 SPARED_MACHINES = 1, 2
 KINDS = {
     "fault": ("crash", "partition", "gateway crash", "slow disk", SLOW_QUORUM, "thin link",
-              "thin links everywhere"),
+              "thin links everywhere", STARVED),
     "operation": ("upgrade", "rolling restart", "gateway restart", "replacement",
                   "certificate renewal", "backup"),
     "neighbour": tuple(neighbour.BEHAVIOURS),

@@ -50,7 +50,7 @@ class Tenants:
         self.c, self.timeline, self.seed, self.commands = c, timeline, seed, commands
         self.env = dict(c.client_env("shop"), LEASE_MS="12000")
         self.ledger = Ledger("/run/counters", c.path("locks.history"))
-        self.over, self.upgraded = threading.Event(), threading.Event()
+        self.over = threading.Event()
         self.threads: list[threading.Thread] = []
         self.steps: collections.Counter[str] = collections.Counter()  # of each thread
         self.moved: dict[str, tuple[int, float]] = {}  # a count, and when it was first seen
@@ -81,20 +81,16 @@ class Tenants:
             self.add(f"locks-{language}", self.locker, language)
             self.add(f"leader-{language}", self.leader, language)
         self.add("earlier-tool", self.earlier_tool)
+        self.add("one-off-keys", self.one_off_keys)
+        self.add("large-file", self.large_file)
         self.add("producer", self.producer)
         for n in 1, 2:
+            self.add(f"claims-{n}", self.claimant, n)
+            self.add(f"curator-{n}", self.curator)
             self.add(f"consumer-{n}", self.consumer)
             self.add(f"shards-{n}", self.shard_worker, n == 2)
         cells.wait_for("the first locks", lambda: self.timeline.failures or all(
             self.steps[f"locks-{language}"] for language in LANGUAGES), PATIENCE_S)
-
-    def start_after_upgrade(self) -> None:
-        self.upgraded.set()
-        self.add("one-off-keys", self.one_off_keys)
-        self.add("large-file", self.large_file)
-        for n in 1, 2:
-            self.add(f"claims-{n}", self.claimant, n)
-            self.add(f"curator-{n}", self.curator)
 
     def stop(self) -> None:
         self.over.set()
@@ -131,7 +127,7 @@ class Tenants:
         driver = self.driver(name, language)
         token = driver.lock("kept", f"{SHOP}/{name}")
         for n in self.rounds(name, 0.3):
-            if n % 2 and self.upgraded.is_set():
+            if n % 2:
                 self.take_turn(name, driver, f"{SHOP}/keys/hot-{n % HOT_KEYS}", "ephemeral")
             else:
                 self.take_turn(name, driver, COMMON)
@@ -283,6 +279,5 @@ class Tenants:
 
     def check_progress(self) -> str:
         text = ", ".join(f"{name} {count:,}" for name, count in sorted(self.steps.items()))
-        assert self.upgraded.is_set(), "the run ended before the upgrade was finished"
         assert all(self.steps.values()), f"a tenant has done no work: {text}"
         return text
