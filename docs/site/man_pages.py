@@ -66,6 +66,10 @@ def generate(site: Site) -> None:
         urls |= index_names(site, url_of(page), site.sources[page][-1], tree)
         index_terms(site, url_of(page), tree)
     for page, tree in trees.items():
+        # mandoc turns the hyphens of a cross-reference into underscores, but not those of a term.
+        for link in tree.xpath("//a[@class='Sx']"):
+            if tree.xpath("//dt[@id=$name]", name=text_of(link)):
+                link.set("href", f"#{text_of(link)}")
         for link in tree.xpath("//a[not(@href)]"):
             name = text_of(link)
             if name in urls:

@@ -44,7 +44,9 @@ nav:
       - docs/locks.md
       - docs/claims.md
       - docs/per-key-locks.md
+      - docs/cleanup.md
       - docs/fencing.md
+      - docs/fences.md
       - docs/failover.md
       - docs/events.md
       - docs/cache.md

@@ -143,7 +143,7 @@ def released_chart(c):
 
 def prepare_first_apply(s):
     """Follows the manual's steps that precede `kubectl apply` over a 0.4.0 installation."""
-    page = pathlib.Path(TOP, "docs/kubernetes/rollouts.md").read_text(encoding="utf-8")
+    page = pathlib.Path(TOP, "docs/upgrades.md").read_text(encoding="utf-8")
     block, = (b for b in re.findall(r"(?s)```sh\n(.*?)```", page) if "YOUR-VALUES.yaml" in b)
     s.c.tool("env", "-C", TOP, "sh", "-ec", block.replace("YOUR-VALUES.yaml", s.values_file()))
     s.wait_for("the new certificates", lambda: s.cell.desk("sh", "-ec", "; ".join(

@@ -1,4 +1,4 @@
-"""A local file that refuses old fencing tokens. docs/fencing.md has the format of its fence.
+"""A local file that refuses old fencing tokens. docs/fences.md has the format of its fence.
 
 `chubby fence read` and `chubby fence write` take the same steps, so both can share one file.
 """

@@ -84,6 +84,7 @@ def names():
         for line in c.chubby(".complete", "").stdout.splitlines():
             command = line.split("\t")[0]
             assert re.search(rf"^\.(It )?Ic {command}\b", text, re.M), command
+            assert f"\n.It Sx {command}\n" in text, f"the command index lacks {command}"
             for option in c.chubby(".complete", command, "--").stdout.splitlines():
                 name = option.split("\t")[0][1:]
                 assert re.search(rf"\bFl (\w , )?{name}\b", text), f"{command} -{name}"

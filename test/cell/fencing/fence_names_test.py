@@ -394,7 +394,7 @@ def migration_tools(all_storages):
 
 
 def per_key_script(words):
-    with open(f"{cells.TOP}/docs/per-key-locks.md", encoding="utf-8") as page:
+    with open(f"{cells.TOP}/docs/cleanup.md", encoding="utf-8") as page:
         script, = (block for block in re.findall(r"(?s)```sql\n(.*?)```", page.read())
                    if words in block)
     return script

@@ -165,9 +165,9 @@ def no_update_is_lost() -> None:
 
 @case
 def scripts_stop() -> None:
-    """what docs/fencing.md has for SQLite stops a script whose token is too old"""
+    """what docs/fences.md has for SQLite stops a script whose token is too old"""
     cases.needs("sqlite3")
-    with open(os.path.join(TOP, "docs", "fencing.md"), encoding="utf-8") as f:
+    with open(os.path.join(TOP, "docs", "fences.md"), encoding="utf-8") as f:
         section = f.read().split("\n## SQLite\n", 1)[1]
     with open(os.path.join(TOP, "deploy", "fencing", "sqlite.sql"), encoding="utf-8") as f:
         forms = f.read()

@@ -34,7 +34,7 @@ static void report(const char *what, const struct chubby_shard *shard, const cha
 	WANT(write(log_fd, line, (size_t)size) == size);
 }
 
-/* ---- a file with a fence, as docs/fencing.md describes it ---- */
+/* ---- a file with a fence, as docs/fences.md describes it ---- */
 
 /* Returns the locked fence; -1 if it has seen a larger token. */
 static int fence_enter(const struct chubby_shard *shard)

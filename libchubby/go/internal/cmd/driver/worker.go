@@ -77,7 +77,7 @@ func countOnce(file string, token int64, report func(string, any)) {
 	}
 }
 
-// fenced is the fence of a file in docs/fencing.md.
+// fenced is the fence of a file in docs/fences.md.
 func fenced(file string, token int64, use func()) bool {
 	fence := must(os.OpenFile(file+".fence", os.O_RDWR|os.O_CREATE, 0o666))
 	defer fence.Close()
