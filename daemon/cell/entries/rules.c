@@ -27,7 +27,10 @@ static void no_pointers(struct entry_block *b, struct entry *e)
 }
 
 /* clang-format off */
-#define RULE(kind, apply, steps, paths, copy, traits) [kind] = {apply, steps, paths, copy, traits}
+/* The rows are counted, so the row after a missing one gets a negative index and is rejected. */
+enum { RULES_BEFORE = __COUNTER__ };
+#define RULE(kind, apply, steps, paths, copy, traits) \
+	[(kind) == __COUNTER__ - RULES_BEFORE ? (kind) : -1] = {apply, steps, paths, copy, traits}
 
 const struct entry_rule entry_rules[] = {
 	RULE(ENTRY_EPOCH, apply_epoch, few_steps, no_paths, no_pointers, 0),
