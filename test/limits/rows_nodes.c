@@ -215,7 +215,7 @@ static void cached_file_changed(struct host *h)
 				   .handle = handle_for(h, sessions[1], file, 1)});
 	host_pass(h, NS_PER_MS);
 	CHECK(h->tally.entries[ENTRY_NODE_WRITE] == 0);
-	host_pass(h, MASTER_CACHE_LEASE_NS);
+	host_pass(h, MASTER_CACHE_LEASE_NS + PAXOS_BUSY_DELAY_NS);
 	CHECK(h->tally.entries[ENTRY_NODE_WRITE] == 1);
 }
 
