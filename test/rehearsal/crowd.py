@@ -28,7 +28,7 @@ class Crowd:
         self.addresses = {f"web-{n}": f"192.0.2.{n}:443" for n in range(1, MEMBERS + 1)}
         self.members: list[subprocess.Popen[bytes]] = []
         self.watcher = contextlib.ExitStack()
-        self.lists = 0  # The watcher has received this many lists of members.
+        self.watched: dict[str, str] = {}  # This is the watcher's latest list.
 
     def start(self) -> None:
         self.fleet.start(HOLDERS)
@@ -44,9 +44,9 @@ class Crowd:
         self.client.members_watch(SERVICE)(self.note_members)
 
     def note_members(self, members: dict[str, str]) -> None:
-        self.lists += 1
-        if members != self.addresses:
-            self.timeline.fail(f"the service has lost {sorted(self.addresses.keys() - members)}")
+        self.watched = members
+        if lost := self.addresses.items() - members.items():
+            self.timeline.fail(f"the service has lost the members {sorted(lost)}")
 
     def check_running(self) -> None:
         seen = self.fleet.seen()
@@ -62,7 +62,10 @@ class Crowd:
         return f"{HOLDERS} processes kept their locks, and no lease ran out"
 
     def check_services(self) -> str:
+        """Stops one member, because a watcher that has died would not have reported any loss."""
         with self.watcher:
-            self.note_members(self.client.members(SERVICE))
-        assert self.lists > 1, "the watcher has never received the list"
-        return f"{MEMBERS} members stayed registered"
+            self.addresses.popitem()
+            self.members.pop().terminate()
+            cells.wait_for("the watcher to see a member leave",
+                           lambda: self.watched == self.addresses, PATIENCE_S)
+        return f"{MEMBERS} members stayed registered, and the watcher still works"
