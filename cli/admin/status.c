@@ -653,13 +653,14 @@ static int no_master(const struct cli *c, const struct view *v)
 {
 	const struct asked *too_far = status_too_far(v->asked, v->asked_count);
 	const struct reply *heard = too_far == NULL && v->stall == NULL ? heard_of(v) : NULL;
-	uint32_t needed = v->voting / 2 + 1, lost = 0, blank = 0;
+	uint32_t needed = v->voting / 2 + 1, lost = 0, blank = 0, distrusted = 0;
 
 	for (uint32_t i = 0; i < v->asked_count; i++) {
 		if (operator_shortage(v->asked[i].o, v->asked[i].server) != SHORTAGE_NONE)
 			return failure(&v->asked[i].error);
 		blank += !v->asked[i].answered &&
 			 strstr(v->asked[i].error.message, CELL_INIT_WAITS) != NULL;
+		distrusted += operator_certificate_failed(v->asked[i].o, v->asked[i].server);
 	}
 	if (heard_of_shut(v) != NULL) {
 		say("replica %" PRIu32
@@ -679,6 +680,11 @@ static int no_master(const struct cli *c, const struct view *v)
 		say("no cell answers, and %" PRIu32 " of %" PRIu32 " servers are blank: to create "
 		    "or restore a cell, see `chubby cell --help`",
 		    blank, v->asked_count);
+	else if (v->row_count == 0 && distrusted > 0)
+		say("the certificates of %" PRIu32 " of %" PRIu32
+		    " servers cannot be verified: check that --tls has this cell's ca.crt, and "
+		    "that --servers is right",
+		    distrusted, v->asked_count);
 	else if (v->row_count == 0)
 		say("none of %" PRIu32 " servers answered within %" PRId64
 		    " ms: is the cell running, and is --servers right?",

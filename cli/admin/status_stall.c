@@ -43,10 +43,10 @@ const char *status_stall_advice(enum wire_stall_cause cause)
 	case WIRE_STALL_LINK_SATURATED:
 		return "reduce other traffic on that link, or increase its bandwidth";
 	case WIRE_STALL_DISTANCE:
-		return "set a longer lease-ms: see \"Replicas far apart\" in docs/operations.md";
+		return "set a longer lease-ms: see \"Replicas far apart\" in docs/sizing.md";
 	default:
 		return "read the logs of the replicas: see ChubbyNotCommitting in "
-		       "docs/operations.md";
+		       "docs/alerts.md";
 	}
 }
 

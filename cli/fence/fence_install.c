@@ -234,7 +234,7 @@ static const struct storage postgresql = {
 		"BEGIN ISOLATION LEVEL READ COMMITTED;\nSET LOCAL client_min_messages = warning;\n",
 	.after = "COMMIT;\n",
 	.use = "Begin each transaction with\n"
-	       "  BEGIN; CALL chubby.enter_fence('/ls/local/job', TOKEN);",
+	       "  BEGIN; CALL chubby.enter_fence('/ls/CELL/job', TOKEN);",
 	.arguments = postgresql_arguments,
 };
 
@@ -247,7 +247,7 @@ static const struct storage mariadb = {
 	.password_variable = "MYSQL_PWD",
 	.before = "",
 	.after = "",
-	.use = "Begin each transaction with\n  CALL chubby.begin_fenced('/ls/local/job', TOKEN);",
+	.use = "Begin each transaction with\n  CALL chubby.begin_fenced('/ls/CELL/job', TOKEN);",
 	.arguments = mariadb_arguments,
 };
 
@@ -259,7 +259,7 @@ static const struct storage sqlite = {
 	.before = ".timeout 2000000000\nBEGIN IMMEDIATE;\n", /* --timeout ends the wait */
 	.after = "COMMIT;\n",
 	.use = "Begin each transaction with\n"
-	       "  BEGIN IMMEDIATE; INSERT INTO chubby_fence VALUES ('/ls/local/job', TOKEN);",
+	       "  BEGIN IMMEDIATE; INSERT INTO chubby_fence VALUES ('/ls/CELL/job', TOKEN);",
 	.arguments = sqlite_arguments,
 };
 

@@ -14,7 +14,7 @@ static const struct {
 	const char *words, *advice;
 } advices[] = {
 	{WIRE_TROUBLE_REPLACED, "it was replaced",
-	 "stop it at once: see \"An old disk is back\" in docs/operations.md"},
+	 "stop it at once: see \"An old disk is back\" in docs/membership.md"},
 	{WIRE_TROUBLE_REMOVED, "it was removed", "stop it permanently"},
 	{WIRE_TROUBLE_FILES_SET_ASIDE, "damaged files were replaced",
 	 "look at them, and remove the directory; replace the disk if it happens again"},
@@ -33,9 +33,9 @@ static const struct {
 	{WIRE_TROUBLE_CERTIFICATE, "certificate for",
 	 "check the issuer, and replace the files: the replica loads the new ones without a "
 	 "restart"},
-	{WIRE_TROUBLE_CLOCK, "clock runs", "see \"ChubbyClockRunsAway\" in docs/operations.md"},
+	{WIRE_TROUBLE_CLOCK, "clock runs", "see \"ChubbyClockRunsAway\" in docs/alerts.md"},
 	{WIRE_TROUBLE_LOGS_DIVERGED, "two histories",
-	 "stop all replicas: see \"Diverged logs\" in docs/operations.md"},
+	 "stop all replicas: see \"Diverged logs\" in docs/backup.md"},
 	{WIRE_TROUBLE_STATES_SPLIT, "no majority tells which is right",
 	 "start the replicas that are down; if all run, keep copies of all data directories, and "
 	 "report the fault"},

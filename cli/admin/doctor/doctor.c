@@ -239,7 +239,7 @@ static const char *advice_for_majority(const struct diagnosis *p)
 		       "replica\" in docs/backup.md";
 	if (p->silent > 0)
 		return "start the replicas that do not answer; if their disks are permanently "
-		       "lost, see \"Too many disks are lost\" in docs/operations.md";
+		       "lost, see \"Recover from a lost quorum\" in docs/backup.md";
 	return "fix what the replicas report, below";
 }
 
@@ -389,10 +389,10 @@ static void look_at_loop(const struct diagnosis *p, const struct asked *a, struc
 	if (lease_ms > 0 && turn_ms >= lease_ms / TURN_SLOW_PARTS)
 		find(f, turn_ms >= lease_ms / TURN_BAD_PARTS ? VERDICT_WRONG : VERDICT_NOTE, "load",
 		     "use top to find what keeps that machine busy; if the load must stay, set a "
-		     "longer lease-ms on all replicas: ChubbyBusyMachine in docs/operations.md",
+		     "longer lease-ms on all replicas: see ChubbyBusyMachine in docs/alerts.md",
 		     "replica %" PRIu32 " was late by %" PRId64
-		     " ms or more in hearing the others, in the last minute; a master that is "
-		     "late by %" PRId64 " ms is replaced",
+		     " ms or more in handling peer messages during the last minute; a master "
+		     "that is late by %" PRId64 " ms is replaced",
 		     a->reply.status.replica.n, turn_ms,
 		     time_later(lease_ms, a->reply.status.current_lease_ns / NS_PER_MS));
 }
@@ -525,7 +525,7 @@ static void look_at_distance(const struct diagnosis *p, struct findings *f)
 	if (a != NULL) {
 		advice = mem_format("set lease-ms = %" PRId64
 				    " on all replicas, and restart one after "
-				    "the other: see \"Replicas far apart\" in docs/operations.md",
+				    "the other: see \"Replicas far apart\" in docs/sizing.md",
 				    a->reply.status.lease_needed_ns / NS_PER_MS);
 		find(f, VERDICT_WRONG, "distance", advice,
 		     "round trips between the replicas take up to %.*f ms: with lease-ms = %" PRId64
@@ -863,6 +863,20 @@ static void look_at_each(const struct diagnosis *p, struct findings *f)
 	}
 }
 
+static const char *silence_advice(const struct asked *a)
+{
+	if (a->error.code == CHUBBY_UNAUTHENTICATED)
+		return "set --tls or CHUBBY_TLS to a certificate of this cell, and renew an "
+		       "expired one with `chubby pki renew`";
+	if (operator_certificate_failed(a->o, a->server))
+		return "check that --tls has this cell's ca.crt, and that the server's "
+		       "certificate is valid for this address";
+	/* A blank replica answers UNAVAILABLE, so only its message identifies it. */
+	if (strstr(a->error.message, "is blank") != NULL)
+		return "run `chubby cell init`, with --from-backup to restore a lost cell";
+	return "is it running, and are --servers, --cell and --tls right?";
+}
+
 static void tell_silence(const struct diagnosis *p, struct findings *f)
 {
 	for (uint32_t i = 0; i < p->count; i++) {
@@ -877,12 +891,8 @@ static void tell_silence(const struct diagnosis *p, struct findings *f)
 			     "%s", a->error.message);
 			break; /* all would say the same */
 		}
-		find(f, VERDICT_WRONG, "replicas",
-		     named ? "check --tls, and renew an expired certificate with `chubby pki renew`"
-		     : strstr(a->error.message, "is blank") != NULL
-			     ? "run `chubby cell init`, with --from-backup to restore a lost cell"
-			     : "is it running, and are --servers, --cell and --tls right?",
-		     "%s%s%s", named ? "" : a->address, named ? "" : ": ", a->error.message);
+		find(f, VERDICT_WRONG, "replicas", silence_advice(a), "%s%s%s",
+		     named ? "" : a->address, named ? "" : ": ", a->error.message);
 	}
 	f->told = false;
 }

@@ -168,7 +168,7 @@ def majority_silent():
         assert len(silent) == 2 and not any("member" in x["advice"] for x in silent), findings
         (master,) = found(findings, "master", "wrong")
         assert "1 of 3 " in master["finding"], master
-        assert "Too many disks are lost" in master["advice"], master
+        assert "Recover from a lost quorum" in master["advice"], master
         cell.allow_restarts()
 
 

@@ -43,6 +43,9 @@ def causes():
             assert tells(way, "deceived/ca.crt: clients of peers (20", "1h", tls=c.path("deceived"))
             assert tells(way, "not for localhost but for 127.0.0.1", "1h", servers=by_name)
             cells.wait_for("the cause", lambda: tells(way, "requires TLS, use --tls", "1", tls=""))
+        for command in "status", "doctor":
+            assert tells([command], "check that --tls has this cell's ca.crt", "1h",
+                         tls=c.path("deceived"))
 
 
 @case
