@@ -110,7 +110,9 @@ def between():
 def whole():
     """the network, TLS, access and gray-failure tests pass with the newest gRPC"""
     build = configured(NEWEST)
-    quietly("meson", "test", "-C", build, "--print-errorlogs", "--num-processes", "4", "net",
+    # The variable that selects this case would also select the long cases of these tests.
+    quietly("env", "-u", "CHUBBY_TEST_LONG",
+            "meson", "test", "-C", build, "--print-errorlogs", "--num-processes", "4", "net",
             "net_backlog", "net_flood", "net_lane", "net_peer", "net_stream", "net_tls", "tls",
             "access", "security", "standard", "bad_master", "slow_disks", "slow_handshakes",
             "thin_links")
