@@ -143,7 +143,8 @@ def documented_properties():
     with zipfile.ZipFile(java.class_path("spring-boot")[1]) as jar:
         metadata = json.loads(jar.read("META-INF/spring-configuration-metadata.json"))
     names = {entry["name"] for entry in metadata["properties"]} | {"chubby.enabled"}
-    assert names == set(re.findall(r"(?m)^\| `(chubby\.\S+)`", PAGE)), names
+    section = PAGE.partition("\n## Properties\n")[2].partition("\n## ")[0]
+    assert names == set(re.findall(r"(?m)^\| `(chubby\.\S+)`", section)), names
 
 
 def follow_manual(version, has_own_bean):
