@@ -94,8 +94,8 @@ with chubby.Client() as client, client.lock("/ls/local/python") as lock:
 """
 
 
-def run(*words, **more):
-    r = subprocess.run(words, text=True, capture_output=True, timeout=900, check=False, **more)
+def run(*words, timeout=900, **more):
+    r = subprocess.run(words, text=True, capture_output=True, timeout=timeout, check=False, **more)
     said = r.stdout[-3000:] + r.stderr[-3000:]
     assert r.returncode == 0, f"status {r.returncode} of {words}\n{said}"
     return r.stdout
@@ -112,7 +112,8 @@ def prepare(at):
     packages = os.environ.get("CHUBBY_PACKAGES")
     if packages is None:
         packages = f"{at}/built"
-        run(f"{TOP}/deploy/package", "--out", packages)
+        # In the release gate, this build shares the processors with five other tests that compile.
+        run(f"{TOP}/deploy/package", "--out", packages, timeout=2400)
     root = os.environ.get("CHUBBY_ROOT")
     if root is None:
         root = f"{at}/root"
