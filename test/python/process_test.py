@@ -1,5 +1,6 @@
 """The package in its process: forks, signals, exits, threads and descriptors."""
 import random
+import re
 import signal
 import sys
 import tempfile
@@ -244,7 +245,9 @@ def exits():
     def one(moment):
         top = path()
         errors = ended(python(BUSY, top, str(moment)))[1]
-        assert not errors, errors
+        # docs/python.md describes this harmless warning.
+        assert not re.sub(r"sys:1: RuntimeWarning: coroutine '\S+' was never awaited\n"
+                          r"RuntimeWarning: Enable tracemalloc.*\n", "", errors), errors
         assert not client.lock(top + "/lock").contenders(), world.cell.locks(top + "/lock")
 
     for _ in range(100 if LONG else 5):
