@@ -359,7 +359,7 @@ spec:
 # A Job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
-metadata: {name: chubby-setup-19812548, namespace: "chubby"}
+metadata: {name: chubby-setup-5a835990, namespace: "chubby"}
 spec:
   backoffLimit: 100
   template:
