@@ -2,6 +2,6 @@
 fleet_holder = executable('holder', 'holder.c', include_directories: lib_inc,
   dependencies: [chubby_dep, threads_dep])
 if not sanitized
-  test('fleet', python, args: cell_run + files('fleet_test.py'), suite: 'cell', timeout: 600,
-    env: cell_env, depends: [chubbyd_exe, chubby_exe, fleet_holder])
+  test('fleet', python, args: cell_run + files('fleet_test.py'), suite: ['cell', 'timed'],
+    timeout: 600, env: cell_env, depends: [chubbyd_exe, chubby_exe, fleet_holder])
 endif
