@@ -7,6 +7,7 @@
 #include <sys/timex.h>
 
 #include "base/address.h"
+#include "admin/cell_init.h"
 #include "base/check.h"
 #include "base/os/place.h"
 #include "base/time.h"
@@ -872,7 +873,7 @@ static const char *silence_advice(const struct asked *a)
 		return "check that --tls has this cell's ca.crt, and that the server's "
 		       "certificate is valid for this address";
 	/* A blank replica answers UNAVAILABLE, so only its message identifies it. */
-	if (strstr(a->error.message, "is blank") != NULL)
+	if (strstr(a->error.message, CELL_INIT_WAITS) != NULL)
 		return "run `chubby cell init`, with --from-backup to restore a lost cell";
 	return "is it running, and are --servers, --cell and --tls right?";
 }
