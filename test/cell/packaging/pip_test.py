@@ -28,6 +28,11 @@ with chubby.Client() as client, client.lock("/ls/local/job") as lock:
     print(chubby.__file__, importlib.metadata.version("chubby-lock"), lock.token > 0, sep="\\n")
 """
 
+# Meson adds the build directory to this path, where its library would count as an installed one.
+os.environ["LD_LIBRARY_PATH"] = ":".join(
+    directory for directory in os.environ.get("LD_LIBRARY_PATH", "").split(":")
+    if directory and not Path(directory).resolve().is_relative_to(Path(cells.BUILD).resolve()))
+
 
 @cases.share
 @contextlib.contextmanager
