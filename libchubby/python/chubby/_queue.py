@@ -152,10 +152,13 @@ async def put(a: Attempt, path: str, value: bytes) -> int:
 
 async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
     async def obtain() -> Taken:
-        taken = await _take(a, path, lock_delay)
-        if taken is None:
-            raise TimeIsOver
-        return taken
+        while True:
+            taken = await _take(a, path, lock_delay)
+            if taken is None:
+                raise TimeIsOver
+            if taken[0].is_complete:
+                return taken
+            undo(taken)  # The lock was lost before its token and fence name could be read.
 
     def undo(taken: Taken) -> None:
         taken[0].close()
