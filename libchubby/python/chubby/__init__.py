@@ -14,6 +14,7 @@ from ._errors import (AlreadyHeld, AmbiguousHold, Cancelled, ChubbyError, Code, 
                       NotEmpty, NotFound, NotHeld, OutcomeUnknown, PermissionDenied, SessionExpired,
                       StorageFull, Unavailable)
 from ._fenced_file import FencedFile, StaleToken
+from ._fenced_transaction import CommitUnknown, fenced_transaction
 from ._keys import key_name
 from ._multi import Op
 from ._nodes import Stat
@@ -25,10 +26,10 @@ from ._threads import (Barrier, Client, Counter, DoubleBarrier, Election, Job, L
 
 __all__ = [
     "AlreadyHeld", "AmbiguousHold", "Barrier", "Cancelled", "ChubbyError", "Claim", "Client",
-    "Code", "Counter", "Deadlock", "DoubleBarrier", "Election", "Exists", "FencedFile",
-    "GenerationMismatch", "GuardFailed", "InvalidArgument", "Job", "Leader", "Lock", "LockEvent",
-    "LockLost", "LockTimeout", "NotEmpty", "NotFound", "NotHeld", "Op", "OutcomeUnknown",
-    "PermissionDenied", "Queue", "Registration", "Semaphore", "SessionExpired", "Shard", "Shards",
-    "StaleToken", "Stat", "State", "StorageFull", "Term", "Unavailable", "Watch", "key_name",
-    "shard_of",
+    "Code", "CommitUnknown", "Counter", "Deadlock", "DoubleBarrier", "Election", "Exists",
+    "FencedFile", "GenerationMismatch", "GuardFailed", "InvalidArgument", "Job", "Leader", "Lock",
+    "LockEvent", "LockLost", "LockTimeout", "NotEmpty", "NotFound", "NotHeld", "Op",
+    "OutcomeUnknown", "PermissionDenied", "Queue", "Registration", "Semaphore", "SessionExpired",
+    "Shard", "Shards", "StaleToken", "Stat", "State", "StorageFull", "Term", "Unavailable", "Watch",
+    "fenced_transaction", "key_name", "shard_of",
 ]
