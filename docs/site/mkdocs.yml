@@ -47,6 +47,7 @@ nav:
       - docs/cleanup.md
       - docs/fencing.md
       - docs/fences.md
+      - docs/fence-recipes.md
       - docs/failover.md
       - docs/events.md
       - docs/cache.md
