@@ -48,6 +48,7 @@ nav:
       - docs/fencing.md
       - docs/fences.md
       - docs/fence-recipes.md
+      - docs/python-fencing.md
       - docs/failover.md
       - docs/events.md
       - docs/cache.md
