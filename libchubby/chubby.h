@@ -566,8 +566,9 @@ CHUBBY_API const char *chubby_sequencer(const struct chubby_handle *handle);
  * as well. */
 CHUBBY_API uint64_t chubby_token(const struct chubby_handle *handle);
 /* Returns the name under which storage keeps the tokens of the handle's lock: its full path with
- * the real name of the cell, also if it was opened below /ls/local. NULL if the handle does not
- * hold its lock. The text stays valid until the handle is closed. */
+ * the real name of the cell, also if it was opened below /ls/local. NULL before an acquire and
+ * after a release. A lost lock keeps its name, so that the fence can reject its former holder. The
+ * text stays valid until the handle is closed. */
 CHUBBY_API const char *chubby_fence_name(const struct chubby_handle *handle);
 /* True if the handle holds the lock and the session's lease runs on this side. After an operator
  * has revoked the lock it is false, while the functions above still name the lost grant. */

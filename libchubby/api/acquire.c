@@ -206,9 +206,13 @@ const char *chubby_sequencer(const struct chubby_handle *h)
 	return handle_holds(h) ? h->sequencer : NULL;
 }
 
+/* The name outlasts a loss. Under any other name, such as the "(null)" of printf(), a fence would
+ * take a former holder for the first holder of another lock. */
 const char *chubby_fence_name(const struct chubby_handle *h)
 {
-	return handle_holds(h) ? h->fence_name : NULL;
+	if (!atomic_load(&h->shows_fence_name) || atomic_load(&h->cell->leaving))
+		return NULL;
+	return h->fence_name;
 }
 
 uint64_t chubby_token(const struct chubby_handle *h)

@@ -26,6 +26,8 @@ struct chubby_handle {
 	atomic_int wait_flags;  /* of chubby_set_wait_flags() */
 	atomic_bool held;       /* hold.held, readable without the mutex */
 	atomic_bool taken_away; /* the cell took the latest grant away; likewise */
+	/* This is true from a grant until the handle's own release, also if the lock is lost. */
+	atomic_bool shows_fence_name;
 	pthread_mutex_t mutex;
 	struct hold hold;
 	char *sequencer;  /* owned; of the latest grant, NULL before the first */

@@ -39,6 +39,8 @@ static void hold_publish(struct chubby_handle *h)
 	const bool taken_away = h->grant != 0 && h->grant == h->lost_grant;
 
 	atomic_store(&h->taken_away, taken_away);
+	if (h->hold.held && !atomic_load(&h->cell->expired))
+		atomic_store(&h->shows_fence_name, true); /* A release may have been refused. */
 	atomic_store(&h->held, h->hold.held);
 	if (!taken_away || h->loss == NULL || (!h->hold.held && h->threatened_grant != h->grant))
 		return;
@@ -102,6 +104,13 @@ static struct hold_mark mark_of(struct chubby_handle *h, bool may_end)
 	return mark;
 }
 
+/* Notes the handle's own release or delete, after its mark was taken. */
+static void fence_name_hide(struct chubby_handle *h)
+{
+	if (h != NULL)
+		atomic_store(&h->shows_fence_name, false);
+}
+
 static const struct held_row *row_of(const struct chubby_call *c, uint64_t handle_number)
 {
 	for (uint32_t i = 0; i < c->held_count; i++) {
@@ -152,6 +161,8 @@ static void deletion_noted(struct chubby *cell, struct chubby_call *c,
 		if (h != e.handle)
 			grant_threatened(c, h);
 		row_add(c, h, true);
+		if (h == e.handle)
+			fence_name_hide(h);
 	}
 }
 
@@ -161,10 +172,14 @@ static void several_noted(struct chubby *cell, struct chubby_call *c)
 	const uint32_t count = c->request.multi.count;
 
 	for (uint32_t i = 0; i < count; i++) {
-		if (ops[i].kind == WIRE_MULTI_RELEASE)
-			row_add(c, handle_of(cell, ops[i].handle), true);
-		else if (ops[i].kind == WIRE_MULTI_DELETE)
+		if (ops[i].kind == WIRE_MULTI_RELEASE) {
+			struct chubby_handle *h = handle_of(cell, ops[i].handle);
+
+			row_add(c, h, true);
+			fence_name_hide(h);
+		} else if (ops[i].kind == WIRE_MULTI_DELETE) {
 			deletion_noted(cell, c, &ops[i]);
+		}
 	}
 	for (uint32_t i = 0; i < count; i++) {
 		if (ops[i].kind == WIRE_MULTI_ACQUIRE)
@@ -192,6 +207,8 @@ void holds_asked(struct chubby *cell, struct chubby_call *c)
 		h = handle_of(cell, c->request.handle);
 		if (h != NULL)
 			c->held = mark_of(h, kind == MESSAGE_RELEASE);
+		if (kind == MESSAGE_RELEASE)
+			fence_name_hide(h);
 		c->notes_held = h != NULL;
 	}
 	pthread_mutex_unlock(&cell->users_mutex);
@@ -323,6 +340,7 @@ bool grant_keep(struct chubby_handle *h, struct hold_mark asked, const struct wi
 		h->fencing_token = g->fencing_token;
 		h->grant = g->revision;
 		h->taker = self_deadlock_thread();
+		atomic_store(&h->shows_fence_name, h->hold.held || h->threatened_grant == h->grant);
 		hold_publish(h);
 	}
 	pthread_mutex_unlock(&h->mutex);

@@ -206,9 +206,11 @@ static void deleted(struct chubby *cell)
 		WANT_OK(chubby_delete(by_itself ? h : file_at(cell, ROOT "deleted"), &error));
 		settle(cell);
 		WANT(!chubby_is_held(h));
+		WANT((chubby_fence_name(h) == NULL) == by_itself);
 		if (!by_itself)
 			WANT_EVENT(h, LOCK_LOST, "");
 		WANT_NO_EVENT(h);
+		WANT(chubby_release(h, NULL) != CHUBBY_OK && chubby_fence_name(h) == NULL);
 	}
 }
 

@@ -82,7 +82,10 @@ static void over(struct chubby *cell, struct news *n, const char *how, enum chub
 		tally_await(&n->told, told + 1);
 	WANT(atomic_load(&n->reason) == (int)reason);
 	WANT_CODE(chubby_stat(held, &st, &e), reason, &e);
+	WANT(chubby_token(held) == 0 && chubby_fence_name(waiting) == NULL);
+	WANT(chubby_fence_name(held) != NULL && strstr(chubby_fence_name(held), "/reasons"));
 	WANT_CODE(chubby_release(held, &e), reason, &e);
+	WANT(chubby_fence_name(held) == NULL);
 	WANT_CODE(chubby_open(cell, "/ls/local/reasons", CHUBBY_READ, NULL, 0, &waiting, NULL, &e),
 		  reason, &e);
 	WANT(strchr(e.message, ':') != NULL);
