@@ -234,7 +234,7 @@ static const struct storage postgresql = {
 		"BEGIN ISOLATION LEVEL READ COMMITTED;\nSET LOCAL client_min_messages = warning;\n",
 	.after = "COMMIT;\n",
 	.use = "Begin each transaction with\n"
-	       "  BEGIN; CALL chubby.enter_fence('/ls/CELL/job', TOKEN);",
+	       "  BEGIN; CALL chubby.take_fence('/ls/CELL/job', TOKEN);",
 	.arguments = postgresql_arguments,
 };
 
@@ -247,7 +247,8 @@ static const struct storage mariadb = {
 	.password_variable = "MYSQL_PWD",
 	.before = "",
 	.after = "",
-	.use = "Begin each transaction with\n  CALL chubby.begin_fenced('/ls/CELL/job', TOKEN);",
+	.use = "Begin each transaction with\n"
+	       "  CALL chubby.take_fence('/ls/CELL/job', TOKEN, 12000);",
 	.arguments = mariadb_arguments,
 };
 

@@ -16,10 +16,14 @@ CREATE TABLE IF NOT EXISTS chubby.fences (
 
 -- /ls/local/X is an alias of the first /ls/CELL/X that passes the fence, whose row has the largest
 -- token of both. alias_of is empty for other names, and NULL until the fence has examined the name.
--- It is invisible because older procedures insert three values. Writers queue behind this
--- statement, so its wait has a limit.
-ALTER TABLE chubby.fences WAIT 10 ADD IF NOT EXISTS
-    alias_of VARCHAR(700) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin INVISIBLE;
+-- `writer` is the connection that last called chubby.take_fence(), and writer_use is the value of
+-- `uses` after that call. These columns are invisible because older procedures insert three values.
+-- Writers queue behind this statement, so its wait has a limit.
+ALTER TABLE chubby.fences WAIT 10
+    ADD IF NOT EXISTS
+        alias_of VARCHAR(700) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin INVISIBLE,
+    ADD IF NOT EXISTS writer BIGINT UNSIGNED INVISIBLE,
+    ADD IF NOT EXISTS writer_use BIGINT UNSIGNED INVISIBLE;
 
 -- InnoDB locks the gap before a row that is the first of its page, even in a search by its key.
 -- A new name in that gap would wait. So each row gets a spacer just before it, which leaves no
@@ -54,9 +58,10 @@ passing: BEGIN
     END IF;
     -- Without a strict sql_mode, MariaDB cuts a long name, and turns a bad token into 0 or into
     -- the largest number, which would keep every later holder out.
-    IF (new_token BETWEEN 1 AND 9223372036854775807 AND CHAR_LENGTH(wanted) <= 700) IS NOT TRUE THEN
+    IF (new_token BETWEEN 1 AND 9223372036854775807
+        AND CHAR_LENGTH(wanted) BETWEEN 1 AND 700) IS NOT TRUE THEN
         SIGNAL SQLSTATE '22023' SET MESSAGE_TEXT =
-            'the fence needs a lock of at most 700 characters, and a token from 1 to 2^63 - 1';
+            'the fence needs a lock of 1 to 700 characters, and a token from 1 to 2^63 - 1';
     END IF;
     LOOP
         -- The row stays locked until the transaction ends, so a newer holder waits for that end.
@@ -113,7 +118,7 @@ passing: BEGIN
             'a transaction is open already: roll it back before chubby.begin_fenced()';
     END IF;
     START TRANSACTION;
-    IF new_token BETWEEN 1 AND 9223372036854775807 AND CHAR_LENGTH(wanted) <= 700 THEN
+    IF new_token BETWEEN 1 AND 9223372036854775807 AND CHAR_LENGTH(wanted) BETWEEN 1 AND 700 THEN
         INSERT INTO chubby.fences VALUES (wanted, new_token, 1) ON DUPLICATE KEY UPDATE
             uses = uses + (token = new_token AND alias_of <=> '');
         IF ROW_COUNT() = 2 THEN
@@ -122,6 +127,112 @@ passing: BEGIN
         CALL chubby.add_spacer(wanted);
     END IF;
     CALL chubby.fence(wanted, new_token);
+END";
+
+-- The next two procedures give chubby.take_fence() its access to the table. The occupant of a fence
+-- is recorded in the row, because a named lock would outlast the transaction.
+EXECUTE IMMEDIATE "
+CREATE OR REPLACE PROCEDURE chubby.occupy(
+    IN wanted VARCHAR(701) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin,
+    IN new_token BIGINT UNSIGNED)
+    MODIFIES SQL DATA
+BEGIN
+    CALL chubby.begin_fenced(wanted, new_token);
+    UPDATE chubby.fences SET writer = CONNECTION_ID(), writer_use = uses WHERE `lock` = wanted;
+END";
+
+-- This returns the latest token, and the connection whose open transaction has presented it. The
+-- connection is NULL if that transaction has used neither chubby.take_fence() nor the named lock
+-- of the Go and Java clients.
+EXECUTE IMMEDIATE "
+CREATE OR REPLACE PROCEDURE chubby.find_occupant(
+    IN wanted VARCHAR(701) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin,
+    OUT seen BIGINT UNSIGNED, OUT occupant BIGINT UNSIGNED)
+    READS SQL DATA
+BEGIN
+    DECLARE latest_use BIGINT UNSIGNED;
+
+    SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED;
+    START TRANSACTION;
+    SELECT MAX(token), MAX(uses), MAX(IF(writer_use = uses, writer, NULL))
+        INTO seen, latest_use, occupant FROM chubby.fences WHERE `lock` = wanted;
+    COMMIT;
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+    START TRANSACTION;
+    SELECT IF(COUNT(*) = 0, occupant, NULL) INTO occupant FROM chubby.fences
+        WHERE `lock` = wanted AND uses >= latest_use;
+    COMMIT;
+    SET occupant = IFNULL(occupant,
+        IS_USED_LOCK(CONCAT_WS(' ', 'chubby', LEFT(SHA2(wanted, 256), 32), IFNULL(seen, 0))));
+END";
+
+-- Each transaction begins with this call, in place of START TRANSACTION:
+--   CALL chubby.take_fence('/ls/berlin/job', TOKEN, 12000);
+-- It sets the idle timeout, evicts older holders that block the fence, and passes the fence. It has
+-- only the rights of its caller. MariaDB has no settings that end with a transaction, so the
+-- timeouts remain set for the connection.
+EXECUTE IMMEDIATE "
+CREATE OR REPLACE PROCEDURE chubby.take_fence(
+    IN wanted VARCHAR(701) CHARACTER SET utf8mb4, IN new_token BIGINT UNSIGNED,
+    IN idle_ms INT UNSIGNED)
+    MODIFIES SQL DATA SQL SECURITY INVOKER
+passing: BEGIN
+    DECLARE idle BIGINT DEFAULT (idle_ms + 999) DIV 1000;
+    DECLARE usual BIGINT DEFAULT @@innodb_lock_wait_timeout;
+    DECLARE deadline BIGINT DEFAULT UNIX_TIMESTAMP(SYSDATE()) + usual;
+    DECLARE seconds BIGINT DEFAULT LEAST(1, usual);
+    DECLARE seen, occupant BIGINT UNSIGNED;
+
+    IF @@in_transaction THEN
+        SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
+            'a transaction is open already: roll it back before chubby.take_fence()';
+    END IF;
+    IF idle > 0 THEN
+        -- The network timeouts cover a client that is paused while it sends or receives.
+        SET idle_write_transaction_timeout = LEAST(idle, COALESCE(
+                NULLIF(@@idle_write_transaction_timeout, 0), NULLIF(@@idle_transaction_timeout, 0),
+                @@wait_timeout)),
+            net_read_timeout = LEAST(idle, @@net_read_timeout),
+            net_write_timeout = LEAST(idle, @@net_write_timeout);
+    END IF;
+    FOR attempt IN 1 .. 9223372036854775807 DO
+        BEGIN
+            -- These are a lock wait timeout and a deadlock.
+            DECLARE EXIT HANDLER FOR 1205, 1213 BEGIN
+                ROLLBACK;
+                IF attempt > 2 AND UNIX_TIMESTAMP(SYSDATE()) >= deadline THEN
+                    RESIGNAL;
+                END IF;
+            END;
+            -- A rejected holder must not keep the row locked.
+            DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
+                ROLLBACK;
+                RESIGNAL;
+            END;
+
+            SET STATEMENT innodb_lock_wait_timeout = seconds FOR
+                CALL chubby.occupy(wanted, new_token);
+            LEAVE passing;
+        END;
+        CALL chubby.find_occupant(wanted, seen, occupant);
+        IF seen < new_token AND occupant <> CONNECTION_ID() THEN
+            BEGIN
+                -- The connection has ended already, or belongs to another user.
+                DECLARE CONTINUE HANDLER FOR 1094 BEGIN END;
+                DECLARE EXIT HANDLER FOR 1095 SIGNAL SQLSTATE '42501' SET MESSAGE_TEXT =
+                    'a former holder blocks the fence: to evict it, connect as the same user, '
+                    'or GRANT CONNECTION ADMIN to this one';
+
+                KILL CONNECTION occupant;
+            END;
+            -- Further transactions of that holder may be queued. They have had their time.
+            SET seconds = 0;
+            DO SLEEP(0.02);
+        ELSE
+            SET seconds = IF(seen >= new_token,
+                GREATEST(deadline - UNIX_TIMESTAMP(SYSDATE()), 0), LEAST(1, usual));
+        END IF;
+    END FOR;
 END";
 
 -- This upgrades the rows of an older fence by passing their tokens again. A path that it knows in
@@ -143,7 +254,7 @@ BEGIN NOT ATOMIC
             WHERE f.token < a.token
     ) DO
         BEGIN
-            DECLARE CONTINUE HANDLER FOR SQLSTATE 'CHF01' BEGIN END;
+            DECLARE CONTINUE HANDLER FOR SQLSTATE 'CHF01', SQLSTATE '22023' BEGIN END;
 
             -- Short transactions keep writers from waiting long.
             IF done % 100 = 0 THEN

@@ -60,7 +60,7 @@ BEGIN
     -- The row stays locked until the transaction ends, so a newer holder waits for that end.
     INSERT INTO chubby.fences AS f VALUES ($1, $2) ON CONFLICT ON CONSTRAINT fences_pkey
         DO UPDATE SET token = f.token RETURNING f.token, f.other_name INTO seen, other;
-    IF seen <> $2 OR other IS NULL THEN
+    IF seen <> $2 OR other IS NULL OR $2 < 1 OR $1 = '' THEN
         IF other IS NULL AND $1 ~ '^/ls/(?!local(/|$))[^/]' THEN
             -- This waits for a holder that passed the alias, and takes its token over.
             INSERT INTO chubby.fences AS f
@@ -75,6 +75,10 @@ BEGIN
         END IF;
         IF seen > $2 THEN
             RAISE EXCEPTION 'fencing token % of % is too old', $2, $1 USING ERRCODE = 'CHF01';
+        ELSIF $2 < 1 OR $1 = '' THEN
+            RAISE EXCEPTION 'the fence needs a lock name and a token of at least 1, not % and %',
+                quote_literal($1), $2 USING ERRCODE = '22023',
+                HINT = 'The caller has lost its lock, or a variable is not set.';
         END IF;
         other := coalesce(other, '');
         INSERT INTO chubby.fences VALUES ($1, $2) ON CONFLICT ON CONSTRAINT fences_pkey
@@ -93,7 +97,7 @@ BEGIN
         concat(current_setting('chubby.fences', true), $1, E'\n', other, E'\n'), true);
 END $$;
 
--- Each transaction begins with: BEGIN; CALL chubby.enter_fence('/ls/local/job', TOKEN);
+-- This is the fence as a procedure: BEGIN; CALL chubby.enter_fence('/ls/local/job', TOKEN);
 -- A call needs no plan, and so costs less than SELECT. A search_path of its own would cost time
 -- too. Therefore every type, operator and function here must be named with its schema.
 CREATE OR REPLACE PROCEDURE chubby.enter_fence(lock text, token bigint)
@@ -106,13 +110,94 @@ BEGIN
     INSERT INTO chubby.fences AS f VALUES ($1, $2) ON CONFLICT ON CONSTRAINT fences_pkey
         DO UPDATE SET token = $2 WHERE f.token OPERATOR(pg_catalog.=) $2
         RETURNING f.other_name INTO other;
-    IF other OPERATOR(pg_catalog.=) '' OR pg_catalog.starts_with(other, '/ls/local/') THEN
+    -- An older fence may have stored an invalid name or token.
+    IF (other OPERATOR(pg_catalog.=) '' OR pg_catalog.starts_with(other, '/ls/local/'))
+        AND $2 OPERATOR(pg_catalog.>) 0 AND $1 OPERATOR(pg_catalog.<>) '' THEN
         other := pg_catalog.set_config('chubby.fences', pg_catalog.concat(
             pg_catalog.current_setting('chubby.fences', true), $1, E'\n', other, E'\n'), true);
     ELSE
-        -- The token or the name is new, the token is too old, or the name is an alias.
+        -- The token or the name is new or invalid, the token is too old, or the name is an alias.
         PERFORM chubby.fence($1, $2);
     END IF;
+END $$;
+
+-- chubby.take_fence() calls this when the fence is occupied. It returns with the advisory lock
+-- `gate`. It is not SECURITY DEFINER, so it can end only sessions that its caller could end.
+CREATE OR REPLACE FUNCTION chubby.evict_older(
+    lock text, token bigint, gate bigint, high_key integer, low_key integer) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    usual text := current_setting('lock_timeout');
+    -- The caller's own timeouts must leave time for the eviction.
+    grace interval := least('1s', nullif(usual::interval, '0') / 2,
+                            nullif(current_setting('statement_timeout')::interval, '0') / 2);
+    older record;
+BEGIN
+    LOOP
+        BEGIN
+            PERFORM set_config('lock_timeout', ceil(extract(epoch FROM grace) * 1000)::text, true);
+            PERFORM pg_advisory_xact_lock(gate);
+            PERFORM set_config('lock_timeout', usual, true);
+            RETURN;
+        EXCEPTION WHEN lock_not_available THEN
+            NULL;
+        END;
+        -- Queued transactions end first. Otherwise each would occupy the fence in turn.
+        FOR older IN
+            WITH marks AS (
+                SELECT pid, objsubid AS keys, classid::bigint AS a, objid::bigint AS b
+                FROM pg_locks JOIN pg_database d ON d.oid = database
+                WHERE locktype = 'advisory' AND granted AND datname = current_database())
+            SELECT pid, pid IN (SELECT pid FROM marks WHERE keys = 1 AND (a << 32) | b = gate)
+                AS is_inside
+            FROM marks high JOIN marks low USING (pid, keys)
+            WHERE keys = 2 AND high.a = high_key AND low.a = low_key AND pid <> pg_backend_pid()
+                AND (high.b << 31) | low.b < token
+            ORDER BY is_inside
+        LOOP
+            BEGIN
+                IF pg_terminate_backend(older.pid) THEN
+                    RAISE WARNING 'terminated process %, a former holder of %', older.pid, $1;
+                END IF;
+            EXCEPTION WHEN insufficient_privilege THEN
+                CONTINUE WHEN older.is_inside IS NOT TRUE;
+                RAISE EXCEPTION 'process % of a former holder blocks the fence of %, and role % '
+                    'may not terminate it: %', older.pid, $1, quote_ident(current_user), SQLERRM
+                    USING ERRCODE = '42501', HINT = format(
+                    'Connect all holders as the same role, or GRANT pg_signal_backend TO %I. '
+                    'Only a superuser can terminate the session of a superuser.', current_user);
+            END;
+        END LOOP;
+        EXIT WHEN NOT FOUND;
+    END LOOP;
+    -- The fence is occupied by this holder or a newer one.
+    PERFORM pg_advisory_xact_lock(gate);
+END $$;
+
+-- Each transaction begins with: BEGIN; CALL chubby.take_fence('/ls/berlin/job', TOKEN);
+-- This sets the idle timeout, evicts older holders that block the fence, and passes the fence.
+-- A row lock does not show its owner, so each transaction also takes three advisory locks. Two
+-- shared ones carry the halves of its token, and an exclusive one shows that the fence is
+-- occupied. The Go and Java clients derive the same keys from the name.
+CREATE OR REPLACE PROCEDURE chubby.take_fence(lock text, token bigint, idle_ms bigint = 12000)
+LANGUAGE plpgsql AS $$
+DECLARE
+    hash varbit := 'x' || encode(sha256(convert_to($1, 'UTF8')), 'hex');
+    gate bigint := hash::bit(63)::bigint;
+    high_key integer := (hash << 64)::bit(31)::integer | 1;
+    low_key integer := (hash << 96)::bit(31)::integer & -2;
+    idle text := current_setting('idle_in_transaction_session_timeout');
+BEGIN
+    IF idle_ms <> 0 AND (idle = '0' OR idle::interval > idle_ms * interval '1ms') THEN
+        idle := set_config('idle_in_transaction_session_timeout', idle_ms::text, true);
+    END IF;
+    IF $2 > 0 AND $1 <> '' AND NOT (
+        pg_try_advisory_xact_lock_shared(high_key, ($2 >> 31)::bit(32)::integer)
+        AND pg_try_advisory_xact_lock_shared(low_key, ($2 & 2147483647)::integer)
+        AND pg_try_advisory_xact_lock(gate)) THEN
+        PERFORM chubby.evict_older($1, $2, gate, high_key, low_key);
+    END IF;
+    CALL chubby.enter_fence($1, $2);
 END $$;
 
 -- The guard trigger uses this to explain a rejection, because writers cannot read the table.

@@ -10,14 +10,14 @@ local UNCHECKED_MAX = 100
 -- Keeps the largest token in the key, and returns an error for a smaller one. It compares digits,
 -- because numbers in Lua are exact only up to 2^53.
 local function refusal(key, new)
-    if not key or not new then
+    if not key or key == '' or not new then
         return redis.error_reply('ERR the fence needs a key and a token')
     end
     local old = redis.call('GET', key)
-    if new == old then return nil end
     if #new > 20 or not new:match('^[1-9]%d*$') then
         return redis.error_reply('ERR this is no token')
     end
+    if new == old then return nil end
     if old and not old:match('^%d+$') then
         return redis.error_reply('ERR the first key must be the fence, but it holds no token')
     end

@@ -26,7 +26,8 @@ INSERT INTO chubby_fences
 DROP VIEW IF EXISTS chubby_fence;
 CREATE VIEW chubby_fence (lock, token) AS SELECT lock, token FROM chubby_fences;
 CREATE TRIGGER chubby_fence_insert INSTEAD OF INSERT ON chubby_fence
-WHEN NOT EXISTS (SELECT 1 FROM chubby_fences WHERE lock = NEW.lock AND token = NEW.token) BEGIN
+WHEN NOT EXISTS (SELECT 1 FROM chubby_fences WHERE lock = NEW.lock AND token = NEW.token
+    AND token > 0 AND lock <> '') BEGIN
     -- INSERT OR IGNORE would pass over the NOT NULL of the table.
     SELECT RAISE(ABORT, 'the fence needs a lock and a token')
     WHERE NEW.lock IS NULL OR NEW.token IS NULL;
@@ -42,4 +43,7 @@ WHEN NOT EXISTS (SELECT 1 FROM chubby_fences WHERE lock = NEW.lock AND token = N
     SELECT lock, NEW.token FROM chubby_aliases WHERE alias = NEW.lock UNION ALL
     SELECT alias, NEW.token FROM chubby_aliases WHERE lock = NEW.lock
     ON CONFLICT DO UPDATE SET token = excluded.token WHERE token < excluded.token;
+    -- This comes last, so that a stale token or a wrong type is reported as such.
+    SELECT RAISE(ABORT, 'the fence needs a lock name and a token of at least 1')
+    WHERE NEW.lock = '' OR CAST(NEW.token AS NUMERIC) < 1;
 END;

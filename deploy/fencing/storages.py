@@ -86,6 +86,7 @@ class Sql(Storage):
     begin = "BEGIN"
     fence = ""
     begin_fenced = ""  # This does both in one round trip, if the storage has such a form.
+    begin_evicting = ""  # This also evicts older holders that block the fence.
 
     def run(self, statement: str, *values: Any) -> list[Any]:
         cursor = self.db.cursor()
@@ -134,6 +135,7 @@ class Sql(Storage):
 class Postgresql(Sql):
     fence = "CALL chubby.enter_fence(%s, %s)"
     begin_fenced = f"BEGIN; {fence}"
+    begin_evicting = "BEGIN; CALL chubby.take_fence(%s, %s)"
     stop_signal = signal.SIGINT  # SIGTERM would wait for the clients
 
     def url(self) -> str:
@@ -155,6 +157,7 @@ class Postgresql(Sql):
 class Mariadb(Sql):
     fence = "CALL chubby.fence(%s, %s)"
     begin_fenced = "CALL chubby.begin_fenced(%s, %s)"
+    begin_evicting = "CALL chubby.take_fence(%s, %s, 12000)"
 
     def url(self) -> str:
         return f"mariadb://root@localhost/demo?socket={self.socket}"

@@ -30,7 +30,7 @@ static const char sqlite_fence[] =
 	"CREATE VIEW chubby_fence (lock, token) AS SELECT lock, token FROM chubby_fences;\n"
 	"CREATE TRIGGER chubby_fence_insert INSTEAD OF INSERT ON chubby_fence\n"
 	"WHEN NOT EXISTS (SELECT 1 FROM chubby_fences WHERE lock = NEW.lock AND token =\n"
-	"        NEW.token) BEGIN\n"
+	"        NEW.token AND token > 0 AND lock <> '') BEGIN\n"
 	"    SELECT RAISE(ABORT, 'the fence needs a lock and a token')\n"
 	"    WHERE NEW.lock IS NULL OR NEW.token IS NULL;\n"
 	"    INSERT INTO chubby_aliases\n"
@@ -47,6 +47,8 @@ static const char sqlite_fence[] =
 	"    SELECT lock, NEW.token FROM chubby_aliases WHERE alias = NEW.lock UNION ALL\n"
 	"    SELECT alias, NEW.token FROM chubby_aliases WHERE lock = NEW.lock\n"
 	"    ON CONFLICT DO UPDATE SET token = excluded.token WHERE token < excluded.token;\n"
+	"    SELECT RAISE(ABORT, 'the fence needs a lock name and a token of at least 1')\n"
+	"    WHERE NEW.lock = '' OR CAST(NEW.token AS NUMERIC) < 1;\n"
 	"END;\n";
 
 #endif

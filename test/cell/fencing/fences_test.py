@@ -545,3 +545,37 @@ def worker_of_the_page():
             for w in workers:
                 w.kill()
                 w.wait()
+
+
+@case
+def script_and_threads_of_the_page():
+    """the shell script of docs/fencing.md writes only under the lock, and per-key locks do not
+    wait for each other's fences"""
+    with open(os.path.join(TOP, "docs", "fencing.md"), encoding="utf-8") as f:
+        blocks = re.findall(r"(?ms)^```\w+\n(.*?)^```", f.read())
+    script, = (block for block in blocks if ":'lock'" in block)
+    deposit, = (block for block in blocks if "def deposit" in block)
+    with cells.Cell(replicas=1) as c, started("postgresql") as s:
+        s.install()
+        s.run("CREATE TABLE invoices (number bigint, token bigint);"
+              "CREATE TABLE accounts AS SELECT generate_series(1, 2) AS id, 0 AS total")
+        env = dict(c.env, DATABASE_URL=s.url(), PYTHONPATH=os.path.join(TOP, "libchubby", "python"),
+                   CHUBBY_LIBRARY=os.path.abspath(f"{cells.BUILD}/libchubby/libchubby.so"))
+        for under in [CHUBBY, "lock", "/ls/local/it's", "--"], []:
+            r = subprocess.run([*under, "sh", "-c", script], env=env, capture_output=True)
+            assert (r.returncode == 0) == bool(under), r
+        assert s.run("SELECT number FROM invoices") == [(1,)]
+
+        def start(account):
+            program = (f"import chubby, psycopg2\n{deposit}\n"
+                       f"deposit(chubby.Client(), psycopg2.connect({s.url()!r}), {account}, 5)")
+            return BESIDE.submit(subprocess.run, [sys.executable, "-c", program], env=env,
+                                 check=True, timeout=120)
+
+        s.run("BEGIN; SELECT FROM accounts WHERE id = 1 FOR UPDATE")
+        blocked = start(1)
+        cells.wait_for("the first deposit", lambda: s.run("SELECT FROM pg_locks WHERE NOT granted"))
+        start(2).result()
+        s.run("COMMIT")
+        blocked.result()
+        assert s.run("SELECT total FROM accounts") == [(5,), (5,)]

@@ -1,0 +1,233 @@
+"""chubby.take_fence() evicts older holders that block the fence, and nobody else. Every fence
+rejects a token below 1 and an empty name, also after an upgrade from an earlier release."""
+import concurrent.futures
+import contextlib
+import hashlib
+import itertools
+import subprocess
+import threading
+
+from fences import another, fails, started, steps, storages
+from lib import cases
+from lib import cell as cells
+from lib.cases import case
+
+LOCK = storages.LOCK
+BESIDE = concurrent.futures.ThreadPoolExecutor(16)
+# The lower half of these tokens wraps around after the first one.
+TOKENS = itertools.count((900_000 << 31) - 1)
+
+
+class Postgresql:
+    kind = "postgresql"
+    take = "BEGIN; CALL chubby.take_fence(%s, %s, {})"
+    waiters = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+    wait_limit, timed_out = "SET lock_timeout = '2s'", "55P03"
+    right, grant = "pg_signal_backend", "GRANT pg_signal_backend TO other"
+    user = ["CREATE ROLE {} LOGIN", "GRANT USAGE ON SCHEMA chubby TO {}",
+            "GRANT ALL ON number TO {}"]
+
+    @staticmethod
+    @contextlib.contextmanager
+    def stalled(client):
+        """The client stops reading in the middle of a result."""
+        began, resume = threading.Event(), threading.Event()
+
+        class Sink:
+            def write(self, _):
+                began.set()
+                resume.wait()
+
+        copying = BESIDE.submit(
+            client.db.cursor().copy_expert,
+            "COPY (SELECT repeat('x', 2000) FROM generate_series(1, 10000)) TO STDOUT", Sink())
+        try:
+            assert began.wait(60)
+            yield
+        finally:
+            resume.set()
+            copying.exception()
+
+
+class Mariadb:
+    kind = "mariadb"
+    take = "CALL chubby.take_fence(%s, %s, {})"
+    waiters = ("SELECT variable_value FROM information_schema.global_status "
+               "WHERE variable_name = 'Innodb_row_lock_current_waits'")
+    wait_limit, timed_out = "SET innodb_lock_wait_timeout = 2", "1205"
+    right, grant = "CONNECTION ADMIN", "GRANT CONNECTION ADMIN ON *.* TO other@localhost"
+    user = ["CREATE USER {}@localhost", "GRANT EXECUTE ON chubby.* TO {}@localhost",
+            "GRANT ALL ON demo.* TO {}@localhost"]
+
+    @staticmethod
+    @contextlib.contextmanager
+    def stalled(client):
+        cursor = client.db.cursor(storages.driver("pymysql.cursors").SSCursor)
+        cursor.execute("SELECT repeat('x', 2000) FROM seq_1_to_10000")
+        yield
+        fails("Lost connection", cursor.fetchall)
+        cursor._result.unbuffered_active = False  # The driver would try to read the rest.
+
+
+def taker(s, dialect, user="writer", idle_ms=0):
+    """By default there is no idle timeout, so that only an eviction can free the fence."""
+    client = another(s, user)
+    client.begin_fenced = dialect.take.format(idle_ms)
+    return client
+
+
+def evicts_older(s, dialect):
+    """A paused holder is evicted, with the transactions that its other threads have queued."""
+    old, token = taker(s, dialect), next(TOKENS)
+    old.open(token)
+    old.run("UPDATE number SET value = 99")
+    bystander = taker(s, dialect)
+    bystander.run(bystander.begin_fenced, "/ls/local/other", 1)
+    threads = [taker(s, dialect) for _ in range(6)]
+    queued = [BESIDE.submit(t.open, token) for t in threads]
+    cells.wait_for("the queue", lambda: int(s.run(dialect.waiters)[0][0]) == len(queued))
+    with dialect.stalled(old):
+        seen = BESIDE.submit(taker(s, dialect).read, next(TOKENS)).result(40)
+    assert seen != 99, cases.violated("a stale write")
+    fails("", old.run, "COMMIT")
+    for thread, opening in zip(threads, queued):
+        if opening.exception(60) is None:
+            fails("", thread.run, "COMMIT")
+    bystander.run("COMMIT")
+    rejected = taker(s, dialect)
+    fails("too old", rejected.open, token)
+    BESIDE.submit(s.read, next(TOKENS)).result(40)  # The rejected transaction blocks nobody.
+
+
+def spares_others(s, dialect):
+    """Equal and newer tokens are not evicted, and the older calls take no part in evictions."""
+    former = taker(s, dialect)
+    former.read(next(TOKENS))
+    for inside, newcomers in ((taker(s, dialect), [(taker(s, dialect), 0), (taker(s, dialect), -1),
+                                                   (another(s, "writer"), 1)]),
+                              (another(s, "writer"), [(taker(s, dialect), 1)])):
+        token = next(TOKENS)
+        inside.open(token)
+        for newcomer, lead in newcomers:
+            newcomer.run(dialect.wait_limit)
+            fails(dialect.timed_out, newcomer.read, token + lead)
+        inside.run("COMMIT")
+        inside.run("SELECT 1")
+        former.run("SELECT 1")
+
+
+def needs_rights(s, dialect):
+    """The installer is a superuser, whose rights the call must not use."""
+    old = taker(s, dialect)
+    old.open(next(TOKENS))
+    fails(dialect.right, taker(s, dialect, "other").read, next(TOKENS))
+    old.run("SELECT 1")
+    s.run(dialect.grant)
+    taker(s, dialect, "other").read(next(TOKENS))
+    fails("", old.run, "COMMIT")
+
+
+def times_out(s, dialect):
+    """The idle timeout frees the fence for a successor that does not evict."""
+    old = taker(s, dialect, idle_ms=1000)
+    old.open(next(TOKENS))
+    BESIDE.submit(s.read, next(TOKENS)).result(40)
+    fails("", old.run, "COMMIT")
+
+
+@contextlib.contextmanager
+def checked(dialect):
+    with started(dialect.kind) as s:
+        s.install()
+        for user, statement in itertools.product(("writer", "other"), dialect.user):
+            s.run(statement.format(user))
+        # The second round finds a committed row in the fence's table.
+        for check in evicts_older, evicts_older, spares_others, needs_rights, times_out:
+            check(s, dialect)
+        yield s
+
+
+@case
+def postgresql():
+    """PostgreSQL: eviction, rights, the caller's own settings, and the keys of Go and Java"""
+    with checked(Postgresql) as s:
+        show = "SHOW idle_in_transaction_session_timeout"
+        for before, idle_ms, during in (("0", 30000, "30s"), ("20s", 30000, "20s"),
+                                        ("1d", 30000, "30s"), ("1min", 0, "1min")):
+            client = taker(s, Postgresql, idle_ms=idle_ms)
+            client.run(f"SET idle_in_transaction_session_timeout = '{before}'")
+            assert client.transaction(next(TOKENS), show) == [(during,)]
+            assert client.run(show) == [(before,)]
+        for name, value in (("lock_timeout", "700ms"), ("statement_timeout", "1s"),
+                            ("default_transaction_isolation", "serializable")):
+            old, new = taker(s, Postgresql), taker(s, Postgresql)
+            old.open(next(TOKENS))
+            new.run(f"SET {name} = '{value}'")
+            cells.wait_for("the eviction", lambda: not BESIDE.submit(
+                new.transaction, next(TOKENS)).exception())
+            assert new.transaction(next(TOKENS), f"SHOW {name}") == [(value,)]
+        name, token = "/ls/berlin/jöb\\'", (1 << 63) - 2
+        digest = hashlib.sha256(name.encode()).digest()
+        gate, high, low = (int.from_bytes(part, "big") >> 1
+                           for part in (digest[:8], digest[8:12], digest[12:16]))
+        s.run(s.begin_evicting, name, token)
+        assert set(s.run("SELECT classid, objid FROM pg_locks WHERE locktype = 'advisory'")) == {
+            divmod(gate, 1 << 32), (high | 1, token >> 31), (low & ~1, token % (1 << 31))}
+
+
+@case
+def mariadb():
+    """MariaDB: eviction, rights, the caller's own settings, and the named lock of Go and Java"""
+    with checked(Mariadb) as s:
+        old, new, token = another(s, "writer"), taker(s, Mariadb, idle_ms=25000), next(TOKENS)
+        digest = hashlib.sha256(LOCK.encode()).hexdigest()
+        old.run("DO GET_LOCK(%s, 0)", f"chubby {digest[:32]} {token}")
+        old.open(token)
+        new.run("SET idle_transaction_timeout = 20, autocommit = 0")
+        assert new.transaction(next(TOKENS), "SELECT @@idle_write_transaction_timeout, "
+                               "@@net_write_timeout, @@innodb_lock_wait_timeout") == [(20, 25, 50)]
+        fails("", old.run, "COMMIT")
+        new.run("UPDATE number SET value = 77")
+        fails("open already", new.open, next(TOKENS))
+        assert s.read(None) != 77
+
+
+def present(s, call, name, token):
+    if isinstance(s, storages.Redis):
+        s.run("FCALL", "chubby_fence", 1, name, token)
+        return
+    if call == s.fence:
+        s.run(s.begin)
+    try:
+        s.run(call, name, token)
+    finally:
+        s.run("COMMIT")
+
+
+@case
+def invalid_arguments():
+    """an upgraded fence of 0.6.0 keeps its tokens, and rejects what an expired holder presents"""
+    invalid = [("(null)", 0), ("/ls/berlin/a", 0), ("b", -1), ("c", "0"), ("", 7)]
+    for script in "postgresql.sql", "mariadb.sql", "sqlite.sql", "redis.lua":
+        kind = script.split(".")[0]
+        older = subprocess.run(["git", "show", f"0079a632:deploy/fencing/{script}"], cwd=cells.TOP,
+                               capture_output=True, text=True)
+        if older.returncode != 0:
+            raise cases.Missing("this needs the git history")
+        with started(kind) as s:
+            calls = [None] if kind == "redis" else [
+                call for call in (s.fence, s.begin_fenced, s.begin_evicting) if call]
+            for step in steps(s, older.stdout):
+                step()
+            s.write(50, 1)
+            for name, token in invalid:
+                with contextlib.suppress(Exception):  # Some of the older fences store these.
+                    present(s, calls[0], name, token)
+            s.install()
+            for call, (name, token) in itertools.product(calls, [*invalid, ("new", 0)]):
+                fails("token" if kind == "redis" or token == -1 else "the fence needs",
+                      present, s, call, name, token)
+            fails("too old", s.read, 49)
+            fails({"mariadb": "the fence needs", "redis": "no token"}.get(kind, "too old"),
+                  s.read, 0)
+            assert s.read(50) == 1
