@@ -6,6 +6,7 @@ attributes, and never imports a driver.
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import inspect
 import re
 import sys
@@ -109,7 +110,7 @@ class Postgresql(Dialect):
 class Mariadb(Dialect):
     _SETTINGS = ("autocommit", "idle_write_transaction_timeout", "net_read_timeout",
                  "net_write_timeout")
-    _restore = ""
+    _restore = _release = ""
 
     def _variables(self, *names: str) -> list[int]:
         with contextlib.closing(self.db.cursor()) as cursor:
@@ -127,13 +128,21 @@ class Mariadb(Dialect):
             # After an ignored deadlock error, later statements would commit without the fence.
             self.execute("SET autocommit = 0")
         self.execute("CALL chubby.take_fence(%s, %s, %s)", (name, token, idle_ms))
+        # These named locks let the Go and Java clients evict this transaction. The previous
+        # transaction releases them just after its commit, hence the short wait.
+        tag = f"chubby {hashlib.sha256(name.encode()).hexdigest()[:32]}"
+        self._release = f"DO RELEASE_LOCK('{tag}'), RELEASE_LOCK('{tag} {token}')"
+        try:
+            self.execute(f"DO GET_LOCK('{tag} {token}', 0.1) AND GET_LOCK('{tag}', 0.1)")
+        except self.module.NotSupportedError:  # Galera may not support named locks.
+            self._release = ""
 
     def end(self, verb: str) -> None:
         self.execute(f"{verb} AND NO CHAIN NO RELEASE")
 
     def restore(self) -> None:
-        if self._restore:
-            self.execute(self._restore)
+        for statement in filter(None, (self._release, self._restore)):
+            self.execute(statement)
 
     def _has_code(self, error: Exception, *codes: int) -> bool:
         return isinstance(error, self.module.Error) and bool(error.args) and error.args[0] in codes
