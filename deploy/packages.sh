@@ -55,7 +55,8 @@ PACKAGES_PROXIES=(nginx haproxy)
 # shellcheck disable=SC2034
 PACKAGES_FENCES=(
 	postgresql postgresql-client mariadb-server mariadb-client redis-server redis-tools
-	python3-psycopg2 python3-pymysql python3-redis pgbouncer
+	python3-psycopg2 python3-pymysql python3-redis pgbouncer libpq-dev
+	python3-psycopg python3-asyncpg python3-sqlalchemy python3-django
 )
 # ZooKeeper, with which the gateway is compared, its clients, what kazoo's own tests need, and
 # Patroni.
