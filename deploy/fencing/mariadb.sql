@@ -61,7 +61,7 @@ passing: BEGIN
     IF (new_token BETWEEN 1 AND 9223372036854775807
         AND CHAR_LENGTH(wanted) BETWEEN 1 AND 700) IS NOT TRUE THEN
         SIGNAL SQLSTATE '22023' SET MESSAGE_TEXT =
-            'the fence needs a lock of 1 to 700 characters, and a token from 1 to 2^63 - 1';
+            'the fence needs a lock name of 1 to 700 characters, and a token from 1 to 2^63 - 1';
     END IF;
     LOOP
         -- The row stays locked until the transaction ends, so a newer holder waits for that end.
@@ -221,7 +221,7 @@ passing: BEGIN
                 DECLARE CONTINUE HANDLER FOR 1094 BEGIN END;
                 DECLARE EXIT HANDLER FOR 1095 SIGNAL SQLSTATE '42501' SET MESSAGE_TEXT =
                     'a former holder blocks the fence: to evict it, connect as the same user, '
-                    'or GRANT CONNECTION ADMIN to this one';
+                    'or GRANT CONNECTION ADMIN to the current user';
 
                 KILL CONNECTION occupant;
             END;

@@ -74,7 +74,8 @@ BEGIN
             END IF;
         END IF;
         IF seen > $2 THEN
-            RAISE EXCEPTION 'fencing token % of % is too old', $2, $1 USING ERRCODE = 'CHF01';
+            RAISE EXCEPTION 'fencing token % of % is too old', $2, $1 USING ERRCODE = 'CHF01',
+                HINT = 'The caller has lost its lock, and must stop writing.';
         ELSIF $2 < 1 OR $1 = '' THEN
             RAISE EXCEPTION 'the fence needs a lock name and a token of at least 1, not % and %',
                 quote_literal($1), $2 USING ERRCODE = '22023',
@@ -260,7 +261,8 @@ BEGIN
             USING ERRCODE = 'CHF02', DETAIL = format('Fences that this transaction has passed: %s.',
                 coalesce(nullif(regexp_replace(btrim(passed, E'\n'), E'\n+', ', ', 'g'), ''),
                          'none')),
-            HINT = 'The arguments of the trigger name the accepted locks. A directory that ends '
+            HINT = 'Send BEGIN, and then CALL chubby.take_fence() with the fence name and token. '
+                'The arguments of the trigger name the accepted locks. A directory that ends '
                 'with a slash stands for all locks below it.';
     END;
 END $$;
