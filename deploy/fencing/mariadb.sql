@@ -141,27 +141,27 @@ BEGIN
     UPDATE chubby.fences SET writer = CONNECTION_ID(), writer_use = uses WHERE `lock` = wanted;
 END";
 
--- This returns the latest token, and the connection whose open transaction has presented it. The
--- connection is NULL if that transaction has used neither chubby.take_fence() nor the named lock
--- of the Go and Java clients.
+-- This returns the committed token, the latest token, and the connection whose open transaction has
+-- presented the latest one. The connection is NULL if that transaction has used neither
+-- chubby.take_fence() nor the named lock of the Go and Java clients.
 EXECUTE IMMEDIATE "
 CREATE OR REPLACE PROCEDURE chubby.find_occupant(
     IN wanted VARCHAR(701) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin,
-    OUT seen BIGINT UNSIGNED, OUT occupant BIGINT UNSIGNED)
+    OUT settled BIGINT UNSIGNED, OUT seen BIGINT UNSIGNED, OUT occupant BIGINT UNSIGNED)
     READS SQL DATA
 BEGIN
     DECLARE latest_use BIGINT UNSIGNED;
 
     SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED;
     START TRANSACTION;
-    SELECT MAX(token), MAX(uses), MAX(IF(writer_use = uses, writer, NULL))
+    SELECT MAX(token), MAX(writer_use), MAX(writer)
         INTO seen, latest_use, occupant FROM chubby.fences WHERE `lock` = wanted;
-    COMMIT;
+    COMMIT AND NO CHAIN NO RELEASE;
     SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
     START TRANSACTION;
-    SELECT IF(COUNT(*) = 0, occupant, NULL) INTO occupant FROM chubby.fences
-        WHERE `lock` = wanted AND uses >= latest_use;
-    COMMIT;
+    SELECT MAX(token), IF(MAX(uses) >= latest_use, NULL, occupant) INTO settled, occupant
+        FROM chubby.fences WHERE `lock` = wanted;
+    COMMIT AND NO CHAIN NO RELEASE;
     SET occupant = IFNULL(occupant,
         IS_USED_LOCK(CONCAT_WS(' ', 'chubby', LEFT(SHA2(wanted, 256), 32), IFNULL(seen, 0))));
 END";
@@ -180,8 +180,10 @@ passing: BEGIN
     DECLARE idle BIGINT DEFAULT (idle_ms + 999) DIV 1000;
     DECLARE usual BIGINT DEFAULT @@innodb_lock_wait_timeout;
     DECLARE deadline BIGINT DEFAULT UNIX_TIMESTAMP(SYSDATE()) + usual;
-    DECLARE seconds BIGINT DEFAULT LEAST(1, usual);
-    DECLARE seen, occupant BIGINT UNSIGNED;
+    -- The caller's own timeouts must leave time for the eviction. InnoDB waits for whole seconds.
+    DECLARE grace, seconds BIGINT
+        DEFAULT IF(NULLIF(@@max_statement_time, 0) < 2, 0, LEAST(1, usual));
+    DECLARE settled, seen, occupant BIGINT UNSIGNED;
 
     IF @@in_transaction THEN
         SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
@@ -199,14 +201,14 @@ passing: BEGIN
         BEGIN
             -- These are a lock wait timeout and a deadlock.
             DECLARE EXIT HANDLER FOR 1205, 1213 BEGIN
-                ROLLBACK;
+                ROLLBACK AND NO CHAIN NO RELEASE;
                 IF attempt > 2 AND UNIX_TIMESTAMP(SYSDATE()) >= deadline THEN
                     RESIGNAL;
                 END IF;
             END;
             -- A rejected holder must not keep the row locked.
             DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
-                ROLLBACK;
+                ROLLBACK AND NO CHAIN NO RELEASE;
                 RESIGNAL;
             END;
 
@@ -214,7 +216,7 @@ passing: BEGIN
                 CALL chubby.occupy(wanted, new_token);
             LEAVE passing;
         END;
-        CALL chubby.find_occupant(wanted, seen, occupant);
+        CALL chubby.find_occupant(wanted, settled, seen, occupant);
         IF seen < new_token AND occupant <> CONNECTION_ID() THEN
             BEGIN
                 -- The connection has ended already, or belongs to another user.
@@ -227,11 +229,12 @@ passing: BEGIN
             END;
             -- Further transactions of that holder may be queued. They have had their time.
             SET seconds = 0;
-            DO SLEEP(0.02);
         ELSE
-            SET seconds = IF(seen >= new_token,
-                GREATEST(deadline - UNIX_TIMESTAMP(SYSDATE()), 0), LEAST(1, usual));
+            -- Once this token is committed, no older holder can pass the fence.
+            SET seconds = IF(settled >= new_token,
+                GREATEST(deadline - UNIX_TIMESTAMP(SYSDATE()), 0), grace);
         END IF;
+        DO SLEEP(IF(seconds = 0, 0.02, 0));
     END FOR;
 END";
 

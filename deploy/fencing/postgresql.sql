@@ -133,6 +133,7 @@ DECLARE
     grace interval := least('1s', nullif(usual::interval, '0') / 2,
                             nullif(current_setting('statement_timeout')::interval, '0') / 2);
     older record;
+    tried integer[];
 BEGIN
     LOOP
         BEGIN
@@ -144,18 +145,21 @@ BEGIN
             NULL;
         END;
         -- Queued transactions end first. Otherwise each would occupy the fence in turn.
-        FOR older IN
+        -- Each is looked up just before its end, because its connection may have moved on.
+        tried := '{}';
+        LOOP
             WITH marks AS (
                 SELECT pid, objsubid AS keys, classid::bigint AS a, objid::bigint AS b
                 FROM pg_locks JOIN pg_database d ON d.oid = database
                 WHERE locktype = 'advisory' AND granted AND datname = current_database())
             SELECT pid, pid IN (SELECT pid FROM marks WHERE keys = 1 AND (a << 32) | b = gate)
-                AS is_inside
+                AS is_inside INTO older
             FROM marks high JOIN marks low USING (pid, keys)
             WHERE keys = 2 AND high.a = high_key AND low.a = low_key AND pid <> pg_backend_pid()
-                AND (high.b << 31) | low.b < token
-            ORDER BY is_inside
-        LOOP
+                AND (high.b << 31) | low.b < token AND pid <> ALL (tried)
+            ORDER BY is_inside LIMIT 1;
+            EXIT WHEN NOT FOUND;
+            tried := tried || older.pid;
             BEGIN
                 IF pg_terminate_backend(older.pid) THEN
                     RAISE WARNING 'terminated process %, a former holder of %', older.pid, $1;
@@ -165,22 +169,21 @@ BEGIN
                 RAISE EXCEPTION 'process % of a former holder blocks the fence of %, and role % '
                     'may not terminate it: %', older.pid, $1, quote_ident(current_user), SQLERRM
                     USING ERRCODE = '42501', HINT = format(
-                    'Connect all holders as the same role, or GRANT pg_signal_backend TO %I. '
+                    'GRANT pg_signal_backend TO %I, or use one login role without SET ROLE. '
                     'Only a superuser can terminate the session of a superuser.', current_user);
             END;
         END LOOP;
-        EXIT WHEN NOT FOUND;
+        EXIT WHEN tried = '{}';
     END LOOP;
     -- The fence is occupied by this holder or a newer one.
     PERFORM pg_advisory_xact_lock(gate);
 END $$;
 
--- Each transaction begins with: BEGIN; CALL chubby.take_fence('/ls/berlin/job', TOKEN);
 -- This sets the idle timeout, evicts older holders that block the fence, and passes the fence.
 -- A row lock does not show its owner, so each transaction also takes three advisory locks. Two
 -- shared ones carry the halves of its token, and an exclusive one shows that the fence is
 -- occupied. The Go and Java clients derive the same keys from the name.
-CREATE OR REPLACE PROCEDURE chubby.take_fence(lock text, token bigint, idle_ms bigint = 12000)
+CREATE OR REPLACE PROCEDURE chubby.take_fence(lock text, token bigint, idle_ms bigint)
 LANGUAGE plpgsql AS $$
 DECLARE
     hash varbit := 'x' || encode(sha256(convert_to($1, 'UTF8')), 'hex');
@@ -199,6 +202,26 @@ BEGIN
         PERFORM chubby.evict_older($1, $2, gate, high_key, low_key);
     END IF;
     CALL chubby.enter_fence($1, $2);
+END $$;
+
+-- Each transaction begins with: BEGIN; CALL chubby.take_fence('/ls/berlin/job', TOKEN);
+-- This form has an idle timeout of 12 seconds. It decides the usual case in one expression, because
+-- a default argument and each further expression cost time.
+CREATE OR REPLACE PROCEDURE chubby.take_fence(lock text, token bigint) LANGUAGE plpgsql AS $$
+DECLARE
+    hash varbit := 'x' || encode(sha256(convert_to($1, 'UTF8')), 'hex');
+BEGIN
+    IF current_setting('idle_in_transaction_session_timeout') = '0'
+        AND pg_try_advisory_xact_lock_shared((hash << 64)::bit(31)::integer | 1,
+                                             ($2 >> 31)::bit(32)::integer)
+        AND pg_try_advisory_xact_lock_shared((hash << 96)::bit(31)::integer & -2,
+                                             ($2 & 2147483647)::integer)
+        AND pg_try_advisory_xact_lock(hash::bit(63)::bigint)
+        AND set_config('idle_in_transaction_session_timeout', '12000', true) IS NOT NULL THEN
+        CALL chubby.enter_fence($1, $2);
+    ELSE
+        CALL chubby.take_fence($1, $2, 12000);
+    END IF;
 END $$;
 
 -- The guard trigger uses this to explain a rejection, because writers cannot read the table.

@@ -128,21 +128,22 @@ class Mariadb(Dialect):
             # After an ignored deadlock error, later statements would commit without the fence.
             self.execute("SET autocommit = 0")
         self.execute("CALL chubby.take_fence(%s, %s, %s)", (name, token, idle_ms))
-        # These named locks let the Go and Java clients evict this transaction. The previous
-        # transaction releases them just after its commit, hence the short wait.
+        # These named locks let the Go and Java clients evict this transaction.
         tag = f"chubby {hashlib.sha256(name.encode()).hexdigest()[:32]}"
         self._release = f"DO RELEASE_LOCK('{tag}'), RELEASE_LOCK('{tag} {token}')"
         try:
-            self.execute(f"DO GET_LOCK('{tag} {token}', 0.1) AND GET_LOCK('{tag}', 0.1)")
+            self.execute(f"DO GET_LOCK('{tag} {token}', 0) AND GET_LOCK('{tag}', 0)")
         except self.module.NotSupportedError:  # Galera may not support named locks.
             self._release = ""
 
     def end(self, verb: str) -> None:
+        if self._release:  # A process that is paused after its commit must not keep the locks.
+            self.execute(self._release)
         self.execute(f"{verb} AND NO CHAIN NO RELEASE")
 
     def restore(self) -> None:
-        for statement in filter(None, (self._release, self._restore)):
-            self.execute(statement)
+        if self._restore:
+            self.execute(self._restore)
 
     def _has_code(self, error: Exception, *codes: int) -> bool:
         return isinstance(error, self.module.Error) and bool(error.args) and error.args[0] in codes

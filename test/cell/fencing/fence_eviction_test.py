@@ -170,9 +170,13 @@ def postgresql():
         digest = hashlib.sha256(name.encode()).digest()
         gate, high, low = (int.from_bytes(part, "big") >> 1
                            for part in (digest[:8], digest[8:12], digest[12:16]))
-        s.run(s.begin_evicting, name, token)
-        assert set(s.run("SELECT classid, objid FROM pg_locks WHERE locktype = 'advisory'")) == {
-            divmod(gate, 1 << 32), (high | 1, token >> 31), (low & ~1, token % (1 << 31))}
+        for call in s.begin_evicting, Postgresql.take.format(12000):
+            s.run(call, name, token)
+            held = s.run("SELECT classid, objid FROM pg_locks WHERE locktype = 'advisory'")
+            assert set(held) == {divmod(gate, 1 << 32), (high | 1, token >> 31),
+                                 (low & ~1, token % (1 << 31))}
+            assert s.run(show) == [("12s",)]
+            s.run("COMMIT")
 
 
 @case
@@ -187,6 +191,13 @@ def mariadb():
         assert new.transaction(next(TOKENS), "SELECT @@idle_write_transaction_timeout, "
                                "@@net_write_timeout, @@innodb_lock_wait_timeout") == [(20, 25, 50)]
         fails("", old.run, "COMMIT")
+        for setting in "completion_type = CHAIN", "max_statement_time = 1":
+            old, other, token = taker(s, Mariadb), taker(s, Mariadb), next(TOKENS)
+            old.open(token)
+            old.run(old.fence, LOCK, token)  # A second call does not hide the occupant.
+            other.run(f"SET {setting}")
+            cells.wait_for("the eviction", lambda: not BESIDE.submit(
+                other.read, next(TOKENS)).exception())
         new.run("UPDATE number SET value = 77")
         fails("open already", new.open, next(TOKENS))
         assert s.read(None) != 77

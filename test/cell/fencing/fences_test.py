@@ -574,7 +574,7 @@ def script_and_threads_of_the_page():
 
         s.run("BEGIN; SELECT FROM accounts WHERE id = 1 FOR UPDATE")
         blocked = start(1)
-        cells.wait_for("the first deposit", lambda: s.run("SELECT FROM pg_locks WHERE NOT granted"))
+        cells.wait_for("the deposit", lambda: s.run("SELECT 1 FROM pg_locks WHERE NOT granted"))
         start(2).result()
         s.run("COMMIT")
         blocked.result()
