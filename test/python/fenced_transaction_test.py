@@ -325,7 +325,8 @@ def refusals():
 def missing_fence():
     """the error for a missing or outdated fence names the command that installs it"""
     older = "DROP PROCEDURE chubby.take_fence"
-    for kind, *statements in (("postgresql", older, "DROP SCHEMA chubby CASCADE"),
+    for kind, *statements in (("postgresql", f"{older}(text, bigint, bigint)",
+                               "DROP SCHEMA chubby CASCADE"),
                               ("mariadb", older, "DROP DATABASE chubby"),
                               ("sqlite", "DROP VIEW chubby_fence")):
         try:
