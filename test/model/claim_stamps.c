@@ -6,6 +6,11 @@
  * its earlier connections still arrive. The master may be replaced, and may forget the claim's
  * record. Whenever the job has no open call, the lock must be as the job left it.
  *
+ * Workers extend the claim at any time, with the job's id. Their extensions must not keep a request
+ * with a recent stamp from being accepted. The job may extend too. If it has
+ * given up a request, it first waits until that request's stamp is no longer recent. A late copy of
+ * an extension must never reach a later claim.
+ *
  * usage: claim_stamps [NAME=NUMBER...], names as in the table `options`. Exit status 1: a
  * violation.
  */
@@ -20,14 +25,21 @@ static int bound = 1;    /* A stamp is valid only in its epoch. */
 static int floors = 1;   /* A forgotten record leaves a lower bound for stamps. */
 static int early = 1;    /* The record is written when the request is accepted, not applied. */
 static int streams = 1;  /* Only the stream of the latest accepted request needs no new stamp. */
+static int passes = 1;   /* A recent stamp passes the extensions that have overtaken it. */
+static int ages = 1;     /* An older stamp does not pass them. */
+static int bars = 1;     /* No stamp passes a claim or a release. */
+static int inherits = 1; /* A new record takes the forgotten requests for claims or releases. */
 
 static const struct search_option options[] = {
-	{"compares", &compares, 1}, {"bound", &bound, 1},     {"floors", &floors, 1},
-	{"early", &early, 1},       {"streams", &streams, 1}, {NULL, NULL, 0},
+	{"compares", &compares, 1}, {"bound", &bound, 1},
+	{"floors", &floors, 1},     {"early", &early, 1},
+	{"streams", &streams, 1},   {"passes", &passes, 1},
+	{"ages", &ages, 1},         {"bars", &bars, 1},
+	{"inherits", &inherits, 1}, {NULL, NULL, 0},
 };
 
 enum { STREAMS = 3, STEPS = 3, EPOCHS = 2, LOG = 2, COUNTS = 6 };
-enum { NONE, CLAIM, RELEASE };
+enum { NONE, CLAIM, RELEASE, EXTEND };
 
 struct stamp {
 	uint8_t epoch, count;
@@ -35,6 +47,7 @@ struct stamp {
 
 struct request {
 	uint8_t kind, stream;
+	uint8_t is_overtaken; /* A claim or a release was accepted after it was sent. */
 	struct stamp stamp;
 };
 
@@ -42,30 +55,45 @@ struct state {
 	uint8_t is_held;
 	struct stamp now;                     /* of the master */
 	uint8_t record, record_stream, floor; /* The stream counts from 1; 0: there is no record. */
+	uint8_t barrier;                      /* the count of the latest claim or release */
+	uint8_t recent;                       /* the smallest count that is recent */
+	uint8_t has_worker_extended;
 	struct request log[LOG], sent[STREAMS];
-	/* The remaining fields belong to the job. Its odd steps are claims. */
-	uint8_t step, has_call, is_sent, stream;
+	/* The remaining fields belong to the job. */
+	uint8_t step, kind, believes_held, has_call, is_sent, stream;
 	struct stamp known;
 };
 
 static void visit(const struct state *s, const char *action, int stream)
 {
 	search_visit(s, "%s on stream %d", action, stream);
-	if (!s->has_call && s->is_held != s->step % 2)
+	if (!s->has_call && s->is_held != s->believes_held)
 		search_violation(s->is_held ? "a released claim returns" : "a claim ends early");
 }
 
 static void job_sends(struct state s)
 {
-	s.step += !s.has_call;
-	s.has_call = s.is_sent = true;
-	s.sent[s.stream] = (struct request){s.step % 2 ? CLAIM : RELEASE, s.stream, s.known};
-	visit(&s, s.step % 2 ? "a claim is sent" : "a release is sent", s.stream);
+	static const char *const actions[] = {NULL, "a claim is sent", "a release is sent",
+					      "an extension is sent"};
+
+	s.is_sent = true;
+	s.sent[s.stream] = (struct request){.kind = s.kind, .stream = s.stream, .stamp = s.known};
+	visit(&s, actions[s.kind], s.stream);
 }
 
-static void job_moves(struct state s, bool gives_up)
+static void job_begins(struct state s, uint8_t kind)
 {
-	s.step += gives_up;
+	if (s.has_call && kind == EXTEND)
+		s.recent = ++s.now.count;
+	s.stream += s.has_call; /* It gives up its open call. */
+	s.step++;
+	s.kind = kind;
+	s.has_call = true;
+	job_sends(s);
+}
+
+static void job_moves(struct state s)
+{
 	s.is_sent = false;
 	visit(&s, "the job continues", ++s.stream);
 }
@@ -77,6 +105,7 @@ static void answer(struct state *s, int stream, bool is_final)
 	s->known = s->now;
 	s->is_sent = false;
 	s->has_call = !is_final;
+	s->believes_held = s->is_held;
 }
 
 static bool is_current(const struct state *s, const struct request *r)
@@ -85,13 +114,39 @@ static bool is_current(const struct state *s, const struct request *r)
 		return true;
 	if (bound && r->stamp.epoch != s->now.epoch)
 		return false;
+	if (passes && s->record_stream != 0 && (r->stamp.count >= s->barrier || !bars) &&
+	    (r->stamp.count >= s->recent || !ages))
+		return true;
 	return !compares || r->stamp.count >= (s->record_stream != 0 ? s->record : s->floor);
 }
 
-static void record(struct state *s, int stream)
+static void record(struct state *s, int stream, int kind)
 {
+	if (s->record_stream == 0 && inherits)
+		s->barrier = s->floor;
 	s->record = ++s->now.count;
 	s->record_stream = (uint8_t)(stream + 1);
+	if (kind == EXTEND)
+		return;
+	s->barrier = s->record;
+	for (int i = 0; i < STREAMS; i++)
+		s->sent[i].is_overtaken = s->sent[i].kind == EXTEND;
+}
+
+static void worker_extends(struct state s)
+{
+	s.has_worker_extended = true;
+	record(&s, STREAMS, EXTEND);
+	visit(&s, "a worker's extension is accepted", STREAMS);
+}
+
+/* However many extensions follow, the stamp of a refusal must serve for the next attempt. */
+static void progress_check(struct state s, struct request again)
+{
+	again.stamp = s.now;
+	record(&s, STREAMS, EXTEND);
+	if (!is_current(&s, &again))
+		search_violation("extensions starve a request");
 }
 
 static void request_arrives(struct state s, int stream)
@@ -102,12 +157,15 @@ static void request_arrives(struct state s, int stream)
 	if (!is_current(&s, &r)) {
 		answer(&s, stream, false);
 		visit(&s, "a request is refused", stream);
+		progress_check(s, r);
 		return;
 	}
 	s.log[s.log[0].kind != NONE] = (struct request){.kind = r.kind, .stream = r.stream};
 	if (early)
-		record(&s, stream);
+		record(&s, stream, r.kind);
 	visit(&s, "a request is accepted", stream);
+	if (r.is_overtaken)
+		search_violation("a late extension reaches a later claim");
 }
 
 static void entry_applies(struct state s)
@@ -116,9 +174,10 @@ static void entry_applies(struct state s)
 
 	s.log[0] = s.log[1];
 	s.log[1] = (struct request){0};
-	s.is_held = r.kind == CLAIM;
+	if (r.kind != EXTEND)
+		s.is_held = r.kind == CLAIM;
 	if (!early)
-		record(&s, r.stream);
+		record(&s, r.stream, r.kind);
 	answer(&s, r.stream, true);
 	visit(&s, "a request is applied", r.stream);
 }
@@ -126,7 +185,7 @@ static void entry_applies(struct state s)
 static void master_forgets(struct state s)
 {
 	s.floor = floors ? s.record : 0;
-	s.record = s.record_stream = 0;
+	s.record = s.record_stream = s.barrier = 0;
 	visit(&s, "the record is forgotten, with the job", s.stream);
 }
 
@@ -137,7 +196,7 @@ static void master_changes(struct state s)
 		s.is_sent &= s.log[i].kind == NONE || s.log[i].stream != s.stream;
 	memset(s.log, 0, sizeof(s.log));
 	s.now = (struct stamp){.epoch = (uint8_t)(s.now.epoch + 1)};
-	s.record = s.record_stream = s.floor = 0;
+	s.record = s.record_stream = s.floor = s.barrier = s.recent = 0;
 	visit(&s, "the master changes, with the job", s.stream);
 }
 
@@ -145,12 +204,16 @@ static void expand(const void *state)
 {
 	const struct state *s = state;
 
-	if (s->has_call ? !s->is_sent : s->step < STEPS)
+	if (s->has_call && !s->is_sent)
 		job_sends(*s);
+	if (s->step < STEPS && s->stream + s->has_call < STREAMS) {
+		job_begins(*s, s->kind == CLAIM || s->kind == EXTEND ? RELEASE : CLAIM);
+		job_begins(*s, EXTEND);
+	}
 	if (s->stream + 1 < STREAMS)
-		job_moves(*s, false);
-	if (s->stream + 1 < STREAMS && s->has_call && s->step < STEPS)
-		job_moves(*s, true);
+		job_moves(*s);
+	if (!s->has_worker_extended)
+		worker_extends(*s);
 	for (int i = 0; i < STREAMS; i++) {
 		if (s->sent[i].kind != NONE && s->log[LOG - 1].kind == NONE &&
 		    s->now.count < COUNTS)

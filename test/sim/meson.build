@@ -88,7 +88,7 @@ test('sim-claims-skips', sim_exe, suite: 'sim', timeout: 240,
   args: ['--profile', 'claims', '--seed', '2233', '--until', '300s', '--replicas', '3',
     '--spares', '0', '--clients', '2', '--distance', '300'])
 foreach mutant : sanitized ? [] : [600, 601, 602, 603, 604, 605, 606, 607, 608, 609, 610, 611, 612,
-    621, 622, 623, 624, 625]
+    621, 622, 623, 624, 625, 687]
   test('sim-claims-bites-@0@'.format(mutant), sim_mutants_exe, suite: ['sim', 'slow'], timeout: 300,
     args: ['--profile', 'claims', '--seeds', '1..400', '--until', '300s', '--replicas', '3',
       '--spares', '0', '--clients', '2', '--mutant', mutant.to_string()])

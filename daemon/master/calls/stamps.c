@@ -5,9 +5,12 @@
 
 #include "base/check.h"
 
+#define NS_PER_COUNT 1000
+
 /* Two claims with the same key share a record, which can only cause a needless refusal. */
 struct claim_stamp_record {
 	uint64_t key, count;
+	uint64_t barrier; /* Only extensions were accepted after this count. */
 	struct stream_id stream;
 };
 
@@ -46,6 +49,12 @@ void claim_stamps_reset(struct claim_stamps *s, struct epoch epoch)
 	*s = (struct claim_stamps){.epoch = epoch};
 }
 
+void claim_stamps_advance(struct claim_stamps *s, int64_t now_ns)
+{
+	if (now_ns / NS_PER_COUNT > (int64_t)s->count)
+		s->count = (uint64_t)(now_ns / NS_PER_COUNT);
+}
+
 struct wire_stamp claim_stamp_now(const struct claim_stamps *s)
 {
 	return (struct wire_stamp){.present = true, .epoch = s->epoch, .count = s->count};
@@ -63,7 +72,10 @@ bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_cha
 		return true;
 	if (stamp.epoch.n != s->epoch.n || stamp.count > s->count)
 		return false;
-	return r == NULL || stamp.count >= r->count;
+	if (r == NULL || stamp.count >= r->count)
+		return true;
+	return r->key == key && stamp.count >= r->barrier &&
+	       s->count - stamp.count < CLAIM_STAMP_RECENT_NS / NS_PER_COUNT;
 }
 
 bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_change *claim,
@@ -75,12 +87,23 @@ bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_chan
 	return r != NULL && r->key == key && stamp.epoch.n == s->epoch.n && stamp.count == r->count;
 }
 
-void claim_stamps_note(struct claim_stamps *s, const struct claim_change *claim,
-		       struct stream_id stream)
+void claim_stamps_note_extension(struct claim_stamps *s, const struct claim_change *claim,
+				 struct stream_id stream)
 {
 	const uint64_t key = key_of(claim);
+	struct claim_stamp_record *r;
 
 	if (s->sets == NULL)
 		s->sets = mem_zalloc(CLAIM_STAMP_SETS * sizeof(s->sets[0]));
-	*record_for(s, key) = (struct claim_stamp_record){key, ++s->count, stream};
+	r = record_for(s, key);
+	if (r->key != key)
+		r->barrier = r->count; /* A forgotten request may have been a release. */
+	*r = (struct claim_stamp_record){key, ++s->count, r->barrier, stream};
+}
+
+void claim_stamps_note(struct claim_stamps *s, const struct claim_change *claim,
+		       struct stream_id stream)
+{
+	claim_stamps_note_extension(s, claim, stream);
+	record_for(s, key_of(claim))->barrier = s->count;
 }

@@ -8,6 +8,10 @@
  * other request is refused with a new stamp. A sender that still wants it sends it again, whereas
  * nobody does so for a late copy.
  *
+ * Many workers may extend one claim, and a distant sender would then never have a current stamp.
+ * Extensions neither create nor end a claim, so a request may pass those that have overtaken it,
+ * provided that its stamp is recent. The count keeps up with the clock, and so shows a stamp's age.
+ *
  * Nothing is replicated, because a stamp is valid only in its epoch. The table has a fixed size,
  * and a forgotten record costs at most one more round trip. test/model/claim_stamps.c is the model.
  */
@@ -18,6 +22,8 @@
 
 #define CLAIM_STAMP_SETS 16384
 #define CLAIM_STAMP_WAYS 4
+/* This must exceed the round-trip time of any client. */
+#define CLAIM_STAMP_RECENT_NS (2 * NS_PER_S)
 
 struct claim_stamps {
 	struct epoch epoch;
@@ -27,6 +33,8 @@ struct claim_stamps {
 
 /* Forgets all records, and frees their memory. */
 void claim_stamps_reset(struct claim_stamps *s, struct epoch epoch);
+/* Call this when a request arrives. */
+void claim_stamps_advance(struct claim_stamps *s, int64_t now_ns);
 struct wire_stamp claim_stamp_now(const struct claim_stamps *s);
 /* Returns whether the request may take effect. That is always true without a stamp. */
 bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_change *claim,
@@ -34,7 +42,9 @@ bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_cha
 /* Returns whether this is the stamp of the latest accepted request about the claim. */
 bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_change *claim,
 			   struct wire_stamp stamp);
-/* Notes an accepted request, with or without a stamp. */
+/* These two note an accepted extension, or another request, with or without a stamp. */
+void claim_stamps_note_extension(struct claim_stamps *s, const struct claim_change *claim,
+				 struct stream_id stream);
 void claim_stamps_note(struct claim_stamps *s, const struct claim_change *claim,
 		       struct stream_id stream);
 

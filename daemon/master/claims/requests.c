@@ -49,6 +49,7 @@ static bool draft_begin(struct master *m, struct inbound *in, enum entry_kind ki
 	const char *why = NULL;
 
 	stream_used(m, in->stream);
+	claim_stamps_advance(&m->claims.stamps, in->at->now_ns);
 	if (!request_is_valid(m, in) || !path_resolve(m, in, r->claim.path, &path))
 		return false;
 	d->entry = (struct entry){.kind = kind, .guard_epoch = m->epoch};
@@ -108,8 +109,10 @@ static void draft_propose(struct master *m, struct inbound *in, struct draft *d)
 		lock_delay_end_if_over(m, in->at, d->node);
 	if (d->entry.kind == ENTRY_CLAIM && d->claim != NULL)
 		claim_caller_returns(m, claim_waiter_find(&m->claims.waiters, d->claim->id));
-	if (asked->fencing_token != WIRE_CLAIM_LEAVE_TOKEN)
+	if (d->entry.kind != ENTRY_EXTEND)
 		claim_stamps_note(&m->claims.stamps, &d->entry.claim, in->stream);
+	else if (asked->fencing_token != WIRE_CLAIM_LEAVE_TOKEN)
+		claim_stamps_note_extension(&m->claims.stamps, &d->entry.claim, in->stream);
 	q->admission.latest_origin = propose(m, in->at, &d->entry);
 	c = call_pend(m, in, q->admission.latest_origin);
 	quota_call(c, q, QUOTA_PENDING);

@@ -59,6 +59,23 @@ static void a_request_without_a_stamp_counts_before_it_is_applied(void **state)
 	expect_stale(w, 2, MESSAGE_CLAIM, "a", before);
 }
 
+static void only_a_recent_stamp_passes_extensions(void **state)
+{
+	struct world *w = *state;
+	const struct wire_stamp earlier = current(w), held = done(w, MESSAGE_CLAIM, "a")->stamp;
+	struct wire_stamp next;
+
+	done(w, MESSAGE_EXTEND, "a");
+	expect_stale(w, 2, MESSAGE_UNCLAIM, "a", earlier);
+	assert_int_equal(stamped(w, 0, MESSAGE_EXTEND, "a", held)->error, ERROR_OK);
+	world_pass(w, CLAIM_STAMP_RECENT_NS + NS_PER_MS);
+	expect_stale(w, 2, MESSAGE_EXTEND, "a", held);
+	next = expect_stale(w, 2, MESSAGE_UNCLAIM, "a", held);
+	world_pass(w, CLAIM_STAMP_RECENT_NS / 2);
+	done(w, MESSAGE_EXTEND, "a");
+	assert_true(stamped(w, 2, MESSAGE_UNCLAIM, "a", next)->unclaim.released);
+}
+
 static void a_failover_voids_all_stamps(void **state)
 {
 	struct world *w = *state;
@@ -111,6 +128,8 @@ static void a_forgotten_claim_stays_protected(void **state)
 		claim_stamps_note(&s, &other, (struct stream_id){1});
 		assert_false(claim_stamp_is_current(&s, &claim, (struct stream_id){1}, before));
 	}
+	claim_stamps_note_extension(&s, &claim, (struct stream_id){2});
+	assert_false(claim_stamp_is_current(&s, &claim, (struct stream_id){1}, before));
 	assert_true(claim_stamp_is_current(&s, &claim, (struct stream_id){1}, claim_stamp_now(&s)));
 	claim_stamps_reset(&s, (struct epoch){0});
 }
@@ -120,6 +139,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_stamp_serves_one_connection),
 		TEST(a_request_without_a_stamp_counts_before_it_is_applied),
+		TEST(only_a_recent_stamp_passes_extensions),
 		TEST(a_failover_voids_all_stamps),
 		TEST(a_grant_is_undone_unless_another_request_has_followed),
 		cmocka_unit_test(a_forgotten_claim_stays_protected),
