@@ -52,13 +52,17 @@ void line_wake(struct lines *all, struct line *l)
 		DL_APPEND(all->due, l);
 }
 
-bool line_has_waiters(const struct lines *all, struct bytes path)
+bool line_has_other_waiters(const struct lines *all, struct bytes path, struct session_id own)
 {
 	for (int kind = 0; kind < LINE_KINDS; kind++) {
 		const struct line *l = line_find(all, (enum line_kind)kind, path);
 
-		if (l != NULL && l->waiters.count > 0)
-			return true;
+		for (size_t i = 1; l != NULL && i <= l->waiters.count; i++) {
+			const struct line_waiter *w = l->waiters.heap[i]->owner;
+
+			if (w->key.session != own.n)
+				return true;
+		}
 	}
 	return false;
 }

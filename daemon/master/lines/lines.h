@@ -58,8 +58,8 @@ struct lines {
 extern const char line_does_not_fit[];
 /* Returns whether the path names a queue (`slots` is 0), or a semaphore that admits this count. */
 bool line_fits(const struct cell *cell, struct bytes path, uint32_t slots);
-/* Returns whether clients wait for the slots or jobs of this directory. */
-bool line_has_waiters(const struct lines *all, struct bytes path);
+/* Returns whether other sessions wait for the slots or jobs of this directory. */
+bool line_has_other_waiters(const struct lines *all, struct bytes path, struct session_id own);
 /* Makes a held Offer call a waiter. */
 void line_join(struct master *m, const struct inbound *in, struct open_call *c);
 /* Cancels the waiter that has this id, if there is one. */

@@ -42,7 +42,7 @@ const char *offer_forbids_deletion(const struct master *m, const struct inbound 
 				   struct bytes path)
 {
 	/* An earlier copy of the request may be in the log, so this one must not be refused. */
-	return line_has_waiters(&m->lines, path) &&
+	return line_has_other_waiters(&m->lines, path, in->r->session) &&
 			       !order_may_repeat(&in->lease->order, in->r->number)
 		       ? "clients wait for its slots or jobs: stop them first"
 		       : NULL;

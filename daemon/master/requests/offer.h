@@ -6,7 +6,8 @@
 
 void offer_request(struct master *m, struct inbound *in);
 /* Returns why the request must not delete the node at this path, or NULL. A waiting worker would
- * create its queue again, and the new directory would lack the ACL of the old one. */
+ * create its queue again, and the new directory would lack the ACL of the old one. As with
+ * locks, a session's own waiters do not prevent its deletions. */
 const char *offer_forbids_deletion(const struct master *m, const struct inbound *in,
 				   struct bytes path);
 
