@@ -5,6 +5,15 @@
 /* A request gets 503 if no master has answered by the later of these two times. */
 #define TIMEOUT_NS (10 * NS_PER_S)
 #define TIMEOUT_AFTER_WAIT_NS (5 * NS_PER_S)
+#define WAIT_MARGIN_DIVISOR 6
+#define WAIT_MARGIN_MAX_NS (500 * NS_PER_MS)
+
+/* Many clients hang up exactly when their wait is over. A grant that crossed the hang-up would stay
+ * held for its whole TTL, so the wait ends early enough for the response to arrive. */
+static int64_t wait_shortened(int64_t wait_ns)
+{
+	return wait_ns - time_earlier(wait_ns / WAIT_MARGIN_DIVISOR, WAIT_MARGIN_MAX_NS);
+}
 
 void http_call_init(struct http_call *c, const struct http_request *r, bool has_room,
 		    int64_t now_ns)
@@ -12,7 +21,7 @@ void http_call_init(struct http_call *c, const struct http_request *r, bool has_
 	*c = (struct http_call){
 		.request = *r,
 		.may_wait = has_room && r->claim.wait_ns > 0,
-		.wait_until_ns = now_ns + r->claim.wait_ns,
+		.wait_until_ns = now_ns + wait_shortened(r->claim.wait_ns),
 	};
 	c->deadline_ns = now_ns + TIMEOUT_NS;
 	if (c->may_wait)

@@ -72,6 +72,19 @@ def late_copies():
 
 
 @case
+def early_end():
+    """a wait ends before the timeout of a client that waits exactly as long"""
+    with cells.Cell(1) as c, HttpGateway(c) as g:
+        assert g.call("PUT", PATH, id="holder", life=60)[0] == 200
+        began = time.monotonic()
+        assert g.call("PUT", PATH, id="waiter", life=60, wait=3)[0] == 409
+        took = time.monotonic() - began
+    assert took >= 2.45, took
+    if took >= 3:
+        raise cases.Late(f"the wait took {took:.2f} s")
+
+
+@case
 def timeouts():
     """callers that never release after a timeout use the lock about as often as those that do"""
     def work(path, releases):
