@@ -1174,6 +1174,10 @@ CHUBBY_API void chubby_job_release(struct chubby_job *job);
  * failover; chubby_job_cancel() interrupts it. After an error the attempt may still count. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_job_return(struct chubby_job *job,
 							      struct chubby_error *ret_error);
+/* Does the same for a job that no handler has received. Such a return does not count toward moving
+ * the job behind the others. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_job_return_unread(
+	struct chubby_job *job, struct chubby_error *ret_error);
 CHUBBY_API void chubby_job_cancel(struct chubby_job *job);
 CHUBBY_API void chubby_job_free(struct chubby_job *job);
 

@@ -57,7 +57,7 @@ bool job_input_was_read(int input);
 /* Counts the attempt as failed. If the cell cannot be told, the next worker does that. */
 void job_fail(struct chubby_job *job);
 /* Restores the attempt. It waits for the cell until the session ends or the job is cancelled. */
-void job_give_back(struct chubby_job *job);
+void job_give_back(struct chubby_job *job, bool was_handled);
 
 /* ---- queue_work.c --------------------------------------------------------------------------- */
 

@@ -64,8 +64,9 @@ struct worker {
 	struct chubby_queue *queue; /* owned */
 	struct chubby_job *job;     /* owned; NULL: none was taken */
 	struct chubby_acquire_options options;
-	bool is_settled; /* the job has succeeded or failed; any other job is given back */
-	sem_t recorded;  /* the call that tells the cell of the outcome has returned */
+	bool is_settled;  /* the job has succeeded or failed; any other job is given back */
+	bool was_handled; /* a command has received the job */
+	sem_t recorded;   /* the call that tells the cell of the outcome has returned */
 };
 
 static enum chubby_code job_await(void *worker, struct chubby_error *ret_error)
@@ -111,7 +112,7 @@ static void *job_return(void *worker)
 {
 	struct worker *w = worker;
 
-	job_give_back(w->job);
+	job_give_back(w->job, w->was_handled);
 	sem_post(&w->recorded);
 	return NULL;
 }
@@ -214,6 +215,7 @@ static int job_run(struct holding *h, struct worker *w, char *const command[])
 		      ((status != EXIT_NOT_FOUND && status != EXIT_NOT_EXECUTABLE) ||
 		       job_input_was_read(input));
 	close(input);
+	w->was_handled = has_started;
 	if (h->lost || !has_started)
 		return status;
 	if (!was_interrupted(h)) {
@@ -260,11 +262,12 @@ static void job_release(void *worker)
 			record_await(w);
 			pthread_join(thread, NULL);
 		} else {
-			job_give_back(w->job);
+			job_give_back(w->job, w->was_handled);
 		}
 	}
 	chubby_job_free(w->job);
 	chubby_queue_free(w->queue);
+	w->was_handled = false;
 	w->job = NULL;
 	w->queue = NULL;
 }

@@ -43,10 +43,10 @@ void job_fail(struct chubby_job *job)
 		    chubby_path(chubby_job_handle(job)), chubby_job_tries(job));
 }
 
-void job_give_back(struct chubby_job *job)
+void job_give_back(struct chubby_job *job, bool was_handled)
 {
 	struct chubby_error e;
 
-	if (chubby_job_return(job, &e) != CHUBBY_OK)
+	if ((was_handled ? chubby_job_return : chubby_job_return_unread)(job, &e) != CHUBBY_OK)
 		say("the job was not completed, and its attempt may count: %s", e.message);
 }

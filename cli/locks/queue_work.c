@@ -41,6 +41,7 @@ struct runner {
 	struct chubby_job *job;     /* owned; the main thread uses it in RUNNING and RECORDING */
 	pid_t supervisor;           /* 0: there is none to signal */
 	bool is_stopped;            /* its wait was cancelled, or its command was told to stop */
+	bool has_started;           /* the job's command was started */
 	uint64_t finished_before;   /* the pool's `finished` when the runner started */
 };
 
@@ -252,7 +253,8 @@ static int job_run(struct runner *r)
 			       NULL, &watch, &e) != CHUBBY_OK)
 		say("%s", e.message);
 	outcome = command_start(r, input);
-	if (outcome == 0)
+	r->has_started = outcome == 0;
+	if (r->has_started)
 		outcome = command_await(r);
 	if (outcome == JOB_TERMINATED) {
 		(void)poll(NULL, 0, JOB_SIGNAL_SPREAD_MS);
@@ -283,7 +285,7 @@ static void outcome_record(struct runner *r, int outcome)
 	pthread_mutex_unlock(&p->mutex);
 	wake(p);
 	if (cannot_run || outcome == JOB_INTERRUPTED || outcome == JOB_NOT_STARTED)
-		job_give_back(r->job);
+		job_give_back(r->job, outcome == JOB_INTERRUPTED && r->has_started);
 	else if (outcome != JOB_SUCCEEDED)
 		job_fail(r->job);
 	else if (chubby_job_consume(r->job, &e) != CHUBBY_OK)

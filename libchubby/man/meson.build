@@ -59,7 +59,7 @@ man3 = {
     'chubby_queue_set_retries', 'chubby_queue_get_retries',
     'chubby_queue_get_tries', 'chubby_queue_list_dead',
     'chubby_queue_retry', 'chubby_queue_remove',
-    'chubby_job_tries', 'chubby_job_fail', 'chubby_job_return',
+    'chubby_job_tries', 'chubby_job_fail', 'chubby_job_return', 'chubby_job_return_unread',
     'chubby_queue_cancel', 'chubby_queue_free', 'chubby_job_number', 'chubby_job_contents',
     'chubby_job_handle', 'chubby_job_consume', 'chubby_job_release', 'chubby_job_cancel',
     'chubby_job_free'],

@@ -83,7 +83,7 @@ STEP tries_read(struct attempt *a, const char *job, struct tries *tries);
  * those that the job knows. */
 STEP try_begin(struct attempt *a, struct chubby_job *job);
 STEP try_fail(struct attempt *a, struct chubby_job *job, const struct retries *r);
-STEP try_return(struct attempt *a, struct chubby_job *job);
+STEP try_return(struct attempt *a, struct chubby_job *job, bool was_handled);
 STEP try_finish(struct attempt *a, struct chubby_job *job);
 
 /* ---- queue_find.c ---- */

@@ -190,14 +190,14 @@ enum chubby_code chubby_job_fail(struct chubby_job *job, bool *ret_is_dead,
 	return attempt_end(&a, fail(job, &a, ret_is_dead), ret_error);
 }
 
-static enum chubby_code give_back(struct chubby_job *job, struct attempt *a)
+static enum chubby_code give_back(struct chubby_job *job, struct attempt *a, bool was_handled)
 {
 	enum chubby_code code;
 
 	if (job->is_over)
 		return try_is_over(a);
 	job->is_over = true;
-	code = try_return(a, job);
+	code = try_return(a, job, was_handled);
 	if (code == CHUBBY_GUARD_FAILED)
 		return attempt_fail(
 			a, CHUBBY_LOCK_LOST,
@@ -211,7 +211,15 @@ enum chubby_code chubby_job_return(struct chubby_job *job, struct chubby_error *
 
 	/* No other worker can do this later, so the call waits for a new master. */
 	attempt_begin(&a, &job->recipe, -1);
-	return attempt_end(&a, give_back(job, &a), ret_error);
+	return attempt_end(&a, give_back(job, &a, true), ret_error);
+}
+
+enum chubby_code chubby_job_return_unread(struct chubby_job *job, struct chubby_error *ret_error)
+{
+	struct attempt a;
+
+	attempt_begin(&a, &job->recipe, -1);
+	return attempt_end(&a, give_back(job, &a, false), ret_error);
 }
 
 void chubby_job_cancel(struct chubby_job *job)

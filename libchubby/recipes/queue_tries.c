@@ -255,9 +255,9 @@ static enum chubby_code attempt_restore(struct attempt *a, const struct chubby_j
 	return code == CHUBBY_STORAGE_FULL ? count_restore(a, job, false) : code;
 }
 
-enum chubby_code try_return(struct attempt *a, struct chubby_job *job)
+enum chubby_code try_return(struct attempt *a, struct chubby_job *job, bool was_handled)
 {
-	job->tries.returns++;
+	job->tries.returns += was_handled ? 1 : 0;
 	return attempt_restore(a, job);
 }
 

@@ -171,6 +171,17 @@ def cannot_start(c):
 
 
 @case
+def failed_starts_keep_order(c):
+    """a job that no command has received stays at the front of the queue"""
+    for verb in "take", "work":
+        path = queue(c, *"abc")
+        for _ in range(3):
+            r = c.chubby("queue", verb, path, "--", "sh", "-c", "exit 127", check=False)
+            assert r.returncode == 127, r
+        assert c.chubby("queue", "work", "--try", path, "--", "cat").stdout == "abc"
+
+
+@case
 def failures_count(c):
     """a failure or a crash uses an attempt, as does status 127 after the job was read"""
     for verb, (value, script) in itertools.product(("take", "work"), [
