@@ -66,9 +66,13 @@ type OpError struct {
 func (e *OpError) Error() string { return e.Err.Error() }
 func (e *OpError) Unwrap() error { return e.Err }
 
-// Multi applies all changes atomically if all guards hold, and otherwise none. It returns the new
-// generation of the files that it has written. The guards must come first, and all paths must be in
-// one cell. The limits are 64 ops, 256 KiB per file and 768 KiB in total.
+// Multi applies all changes atomically if all guards hold, and otherwise none. The guards must come
+// first, and all paths must be in one cell. The limits are 64 ops, 256 KiB per file and 768 KiB in
+// total.
+//
+// It returns the cell's new revision. That is the generation of the written files if at most one
+// node was created. Each further new node advances the revision, so get the generations from
+// [Client.Read] after a transaction that creates several.
 //
 // If the cell refuses an op, the error is an [OpError]; for a guard, it matches [ErrGuardFailed].
 // [ErrOutcomeUnknown] has the same meaning as for [Client.Write].

@@ -576,7 +576,10 @@ class Client(BaseClient):
         return Watch(self, path, _members.MembersFollower, after_fork)
 
     def multi(self, *ops: Op) -> int:
-        """Applies all changes atomically if all guards hold, and returns the files' new version.
+        """Applies all changes atomically if all guards hold, and returns the cell's new revision.
+
+        That is the version of the written files if at most one node was created. After a
+        transaction that creates several, get() returns each file's version.
 
         The guards must come first. Otherwise nothing changes, and the error has `failed_op`.
         """

@@ -621,7 +621,9 @@ public final class ChubbyClient implements AutoCloseable {
      * hold, it fails with {@link ErrorCode#GUARD_FAILED}; see {@link ChubbyException#failedOp}.
      *
      * @param ops the guards and then the changes, in one cell; at most 64, with 768 KiB in total
-     * @return the new generation of the files that were written
+     * @return the cell's new revision. That is the generation of the written files if at most one
+     *     node was created. Each further new node advances the revision, so get the generations
+     *     from {@link #read} after a transaction that creates several.
      * @throws InterruptedException if the thread is interrupted
      */
     public long multi(Op... ops) throws InterruptedException {
