@@ -46,7 +46,8 @@ enum chubby_code offer_start(struct chubby *cell, const char *path, uint32_t slo
 	ask.request.offer.take_ns = TAKE_FIRST_NS
 				    << (misses < TAKE_DOUBLINGS_MAX ? misses : TAKE_DOUBLINGS_MAX);
 	ask.lock.wait_until_ns = clock_now_ns() + ask.request.offer.wait_ns;
-	if (cell != NULL && cell->call_ns != TIME_NEVER)
+	/* Like the wait for a lock, an unlimited wait lasts as long as its session. */
+	if (wait_ms >= 0 && cell != NULL && cell->call_ns != TIME_NEVER)
 		ask.deadline_ns = ask.lock.wait_until_ns + cell->call_ns;
 	return client_call_start_in(cell, &ask, form_callback(done, context, ret_call), ret_error);
 }

@@ -486,7 +486,7 @@ static enum chubby_code await_opening(struct stay *s)
 			looked_at = code == CHUBBY_OK ? s->opened.generation : 0;
 		} else {
 			after = after > looked_at ? after : looked_at;
-			code = wait_change(s->attempt, s->opened_path, &after);
+			code = wait_change_in_session(s->attempt, s->opened_path, &after);
 		}
 		if (code != CHUBBY_OK && code != CHUBBY_GUARD_FAILED)
 			break;
@@ -715,7 +715,7 @@ static enum chubby_code await_group(struct chubby_barrier *b, struct attempt *a,
 
 	while (code == CHUBBY_OK && (code = inside_find(b, a, party, &path)) == CHUBBY_OK &&
 	       path != NULL) {
-		code = wait_change(a, path, &after);
+		code = wait_change_in_session(a, path, &after);
 		free(path);
 	}
 	if (code == CHUBBY_DEADLINE_EXCEEDED)

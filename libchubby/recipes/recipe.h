@@ -118,6 +118,8 @@ STEP step_announce(struct attempt *a, struct chubby_handle *holder, const char *
 STEP wait_lock(struct attempt *a, struct chubby_handle *handle, int64_t lock_delay_ms);
 /* Waits until the file at `path` may have changed after the revision `*after`, and advances it. */
 STEP wait_change(struct attempt *a, const char *path, uint64_t *after);
+/* Does the same, but outlasts the call timeout for as long as the session does. */
+STEP wait_change_in_session(struct attempt *a, const char *path, uint64_t *after);
 
 /* ---- line.c ---- */
 

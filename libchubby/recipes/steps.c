@@ -146,6 +146,16 @@ enum chubby_code wait_change(struct attempt *a, const char *path, uint64_t *afte
 	return CHUBBY_OK;
 }
 
+enum chubby_code wait_change_in_session(struct attempt *a, const char *path, uint64_t *after)
+{
+	enum chubby_code code;
+
+	do
+		code = wait_change(a, path, after);
+	while (code == CHUBBY_UNAVAILABLE && !chubby_session_is_expired(a->recipe->cell));
+	return code;
+}
+
 /* ---- locks ---------------------------------------------------------------------------------- */
 
 enum chubby_code step_check(struct attempt *a, const char *sequencer, uint64_t *ret_token)

@@ -113,3 +113,54 @@ def call_timeout() -> None:
     for wrong in 0, -1, float("inf"):
         with raises(ValueError, "call_timeout"):
             chubby.Client(call_timeout=wrong)
+
+
+@case
+def finished_job() -> None:
+    """a job that is finished during an outage is consumed, although its requests time out"""
+    with chubby.Client(lease=60, call_timeout=1) as client:
+        jobs, consumers = client.queue(path()), []
+        jobs.put(b"sent at once")
+        jobs.put(b"finished later")
+        taken = [jobs.take(), jobs.take()]
+        with silence():
+            for job in taken:
+                consumers.append(Behind(job.consume))
+                for _ in range(2):
+                    with raises(chubby.Unavailable):
+                        client.get(path())
+        for consumer in consumers:
+            consumer.result()
+        assert len(jobs) == 0
+
+
+@cases.nightly_case
+def unlimited_waits() -> None:
+    """waits outlast an outage in which their held requests reach the call timeout"""
+    with chubby.Client(lease=60, call_timeout=1) as client, chubby.Client(lease=60) as other:
+        jobs, slot, gate = other.queue(path()), other.semaphore(path(), 1), other.barrier(path())
+        gate.create()
+        assert slot.acquire()
+        waits = [Behind(client.queue(jobs.path).take), Behind(client.barrier(gate.path).wait),
+                 Behind(client.semaphore(slot.path, 1).acquire)]
+        time.sleep(25)  # The master holds these requests for 30 or 60 seconds.
+        with silence():
+            time.sleep(40)
+        jobs.put(b"x")
+        slot.release()
+        gate.remove()
+        assert all(wait.result() for wait in waits)
+
+
+@case
+def own_waiter() -> None:
+    """a session can delete the queue in which it waits, but another session cannot"""
+    with chubby.Client() as client, chubby.Client() as other:
+        jobs = client.queue(path())
+        waiter = Behind(jobs.take)
+        wait_for("the waiter", lambda: other.lock(jobs.path).contenders())
+        with raises(chubby.ChubbyError, "clients wait"):
+            other.delete(jobs.path)
+        client.delete(jobs.path, recursive=True)
+        jobs.put(b"x")
+        assert waiter.result().data == b"x"

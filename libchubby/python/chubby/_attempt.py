@@ -26,6 +26,7 @@ T = TypeVar("T")
 
 # An operation with a time limit gives the cell this much longer for its answers, as in C.
 ANSWER_SECONDS = 3.0
+RETRY_SECONDS = 0.05  # This is the pause before a call that has timed out is repeated.
 _LONGEST_MS = 2**40
 
 # An exit or a signal can come between the making of a coroutine and its first step. It has done

@@ -26,6 +26,7 @@ class Delivery:
     def __init__(self, session: Session, job: n.pointer) -> None:
         self.session, self._job = session, job
         self.is_settled = False  # The job was consumed or returned, or its attempt counts.
+        self.was_handled = False  # The application has received the job.
         self._calling = _system.RLock()
         self._freeing = _system.RLock()  # It keeps _cancel() from a job that is being freed.
         self._is_returning = self._is_failing = False
@@ -43,7 +44,8 @@ class Delivery:
             try:
                 self._is_returning = True
                 if self._limit_wait() or lib.chubby_session_is_safe(self.session.cell):
-                    checked(lib.chubby_job_return, self._job)
+                    checked(lib.chubby_job_return if self.was_handled
+                            else lib.chubby_job_return_unread, self._job)
             finally:
                 self._is_returning, self.is_settled = False, True
 

@@ -17,7 +17,7 @@ from ._session import require_not_exiting
 
 LOCK_DELAY = 15.0
 _LOSSES = (Code.LOCK_LOST, Code.NOT_HELD, Code.HANDLE_STALE, Code.HANDLE_CLOSED,
-           Code.HANDLE_INVALID, Code.SESSION_EXPIRED, Code.UNAVAILABLE, Code.GUARD_FAILED)
+           Code.HANDLE_INVALID, Code.SESSION_EXPIRED, Code.GUARD_FAILED)
 
 
 async def try_lock(a: Attempt, handle: Handle, mode: int, lock_delay: float,
@@ -186,7 +186,7 @@ class Grant:
         """Gives the lock back. If the cell confirms that, the handle stays open for reuse."""
         try:
             await self.end(a, self._release_or_close)
-        except OutcomeUnknown:
+        except (Unavailable, OutcomeUnknown):
             self.why_lost = "its lease or session ended before the cell confirmed the release"
             raise self.loss() from None
         finally:
@@ -200,8 +200,7 @@ class Grant:
         try:
             await self.handle.release(a)
         except (Unavailable, OutcomeUnknown):
-            if (not was_safe or self.handle.why_lost is not None or session.is_over
-                    or session.use_if_open(lib.chubby_session_is_expired, session.cell)):
+            if not was_safe or self.handle.why_lost is not None or session.has_ended:
                 raise
             self.handle.close()
             log.warning("The cell has not confirmed the release of %s in time. The release "
@@ -223,7 +222,7 @@ class Grant:
         except BaseException as error:
             self.handle.close()
             if isinstance(error, ChubbyError) and (error.code in _LOSSES or (
-                    error.code is Code.CANCELLED and session.is_over)):
+                    error.code in (Code.CANCELLED, Code.UNAVAILABLE) and session.has_ended)):
                 self.why_lost = self.handle.why_lost or str(error)
                 raise self.loss() from None
             raise

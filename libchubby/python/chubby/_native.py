@@ -204,6 +204,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "job_handle": (pointer, pointer),
     "job_fail": (enum, pointer, to(flag), ERROR),
     "job_return": (enum, pointer, ERROR),
+    "job_return_unread": (enum, pointer, ERROR),
     "job_cancel": (None, pointer),
     "job_free": (None, pointer),
     "barrier_new": (enum, pointer, text, u32, NEW, ERROR),

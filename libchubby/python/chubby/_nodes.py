@@ -5,7 +5,7 @@ import ctypes
 from typing import Awaitable, Callable, NamedTuple
 
 from . import _native as n
-from ._attempt import Attempt, TimeIsOver
+from ._attempt import RETRY_SECONDS, Attempt, TimeIsOver
 from ._callbacks import log
 from ._errors import ChubbyError, Code, GenerationMismatch, NotFound, PermissionDenied, error_of
 from ._handle import Handle, close_idle
@@ -250,7 +250,13 @@ async def next_changes(a: Attempt, path: str, after: int) -> tuple[int, set[str]
     There are no names if nothing has changed for a minute.
     """
     changes = n.Changes()
-    await a.ask("changes", (n.encode(path), 0, after), changes, waits=after != 0)
+    try:
+        await a.ask("changes", (n.encode(path), 0, after), changes, waits=after != 0)
+    except ChubbyError as error:
+        if error.code is not Code.UNAVAILABLE or after == 0 or a.session.has_ended:
+            raise
+        await a.pause(RETRY_SECONDS)  # The call timeout does not limit a wait.
+        return after, set()
     names = {"" if event[0].kind == n.EVENT_LOST else n.decode(event[0].name)
              for event in changes.events[:changes.count]}
     revision = int(changes.revision)

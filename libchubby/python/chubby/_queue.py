@@ -15,11 +15,12 @@ from . import _native as n
 from . import _nodes as nodes
 from . import _system
 from ._arguments import Seconds
-from ._attempt import ANSWER_SECONDS, Attempt, TimeIsOver
+from ._attempt import ANSWER_SECONDS, RETRY_SECONDS, Attempt, TimeIsOver
 from ._blocking import BlockingAttempt, run
 from ._callbacks import log
 from ._delivery import Delivery
-from ._errors import Cancelled, ChubbyError, Code, LockLost, NotFound, NotHeld, OutcomeUnknown
+from ._errors import (Cancelled, ChubbyError, Code, LockLost, NotFound, NotHeld, OutcomeUnknown,
+                      Unavailable)
 from ._grant import Grant
 from ._handle import Handle
 from ._holder import closed_on_failure
@@ -54,6 +55,7 @@ class BaseJob:
         self.token, self.sequencer = self._grant.token, self._grant.sequencer
         self.fence_name = self._grant.fence_name
         self._path = n.encode(self._grant.handle.path)
+        self._delivery.was_handled = True
         self._unfinished = [True]  # Of several threads, only one can pop this.
 
     @property
@@ -91,7 +93,7 @@ class BaseJob:
         self._mark_finished()
         with contextlib.closing(self._grant):
             if consume:
-                await self._grant.end(a, self._delete)
+                await self._grant.end(a, self._consume)
                 self._delivery.is_settled = True
                 return
             self._count_attempt()
@@ -123,6 +125,28 @@ class BaseJob:
         await a.call(lambda call, *rest: handle.use(lambda _: call.start(*rest)), "multi",
                      (handle.session.cell, all_ops, len(all_ops)), None, None, writes=True)
 
+    async def _consume(self, a: Attempt) -> None:
+        """Outlasts call timeouts, because giving up the lock would run a finished job again."""
+        may_be_deleted = False
+        while True:
+            try:
+                return await self._delete(a)
+            except (Unavailable, OutcomeUnknown) as error:
+                may_be_deleted |= isinstance(error, OutcomeUnknown)
+                if not a.session.has_ended:
+                    await a.pause(RETRY_SECONDS)
+                    continue
+                if not may_be_deleted:
+                    raise
+            except ChubbyError as error:
+                if not may_be_deleted or not (a.session.has_ended
+                                              or error.code is Code.HANDLE_STALE):
+                    raise
+                if error.code is Code.HANDLE_STALE:
+                    return
+            raise OutcomeUnknown(f"The session ended before the cell answered, so job "
+                                 f"{self.number} may be delivered again.")
+
     async def _delete(self, a: Attempt) -> None:
         handle = self._grant.handle
         job = n.Op(kind=n.OP_DELETE, handle=handle.pointer)
@@ -130,6 +154,17 @@ class BaseJob:
             await self._change(a, job, n.Op(kind=n.OP_DELETE, path=self._path + b".tries"))
         except NotFound:  # `chubby rm -r` removes the records of a job that it cannot remove.
             await self._change(a, job)
+
+
+class _RemovedJob(BaseJob):
+    """The job of a get(). No work was done yet, so a timeout can return it to the queue."""
+
+    def __init__(self, taken: Taken) -> None:
+        super().__init__(taken)
+        self._delivery.was_handled = False
+
+    async def _consume(self, a: Attempt) -> None:
+        await self._delete(a)
 
 
 def _adopt(session: Session, job: n.pointer) -> _Adopted:
@@ -213,7 +248,7 @@ class Removal:
         with self._busy:
             taken = await take(self.attempt, self._path, self._lock_delay)
             if taken is not None:
-                job = BaseJob(taken)
+                job = _RemovedJob(taken)
                 self.attempt.shield()
                 with contextlib.closing(job._grant), self.attempt.session.finishing():
                     await self._consume(job)

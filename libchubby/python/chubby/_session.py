@@ -120,6 +120,11 @@ class Session:
         return self._refusal is not None and self._refusal[0] is Code.CANCELLED
 
     @property
+    def has_ended(self) -> bool:
+        """Unlike is_over, this is true before the library's event has been delivered."""
+        return self.is_over or bool(self.use_if_open(lib.chubby_session_is_expired, self.cell))
+
+    @property
     def is_safe(self) -> bool:
         """Compares the lease with the clock, so it does not depend on a callback."""
         return bool(self.use_if_open(lambda: lib.chubby_session_is_safe(self.cell)))
