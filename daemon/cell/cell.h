@@ -910,6 +910,8 @@ void lineage_add(struct bytes lineage, struct slot slot, uint64_t checksum,
 struct lineage_mark lineage_mark_at(struct bytes lineage, struct slot applied);
 /* Raises the format, if it is lower. Every replica does so after the same entry. */
 void cell_raise_format(struct cell *c, uint32_t format);
+/* Returns whether the entry's type may be proposed in the cell's data format. */
+bool cell_format_has_type(const struct cell *c, const struct entry *e);
 struct digest cell_digest(const struct cell *c);
 bool digest_equal(struct digest a, struct digest b);
 

@@ -87,6 +87,13 @@ enum error engine_propose(struct engine *e, struct engine_time at, const struct 
 		return error;
 	if (e->master == NULL)
 		return paxos_propose(e->paxos, at.now_ns, buffer_view(&e->entry_bytes));
+	/* A replica of an earlier release would skip the entry, and diverge. */
+	if (e->cell != NULL && !cell_format_has_type(e->cell, entry)) {
+		engine_note(e, ENGINE_ERROR,
+			    "refused to propose entry type %d, which needs a newer data format",
+			    (int)entry->kind);
+		return ERROR_UNIMPLEMENTED;
+	}
 	return paxos_propose_hinted(e->paxos, at.now_ns, buffer_view(&e->entry_bytes),
 				    (struct paxos_hints){.may_wait = master_can_wait(e->master,
 										     entry),

@@ -35,7 +35,8 @@ struct entry_rule {
 	entry_add_steps *add_steps;
 	entry_add_paths *add_paths;
 	entry_copy_parts *copy;
-	unsigned traits; /* enum entry_trait */
+	unsigned traits;       /* enum entry_trait */
+	uint32_t first_format; /* 0: every data format has the type */
 };
 
 /* Is indexed by enum entry_kind. Its size is left open, so that rules.c can check it. */

@@ -1,6 +1,6 @@
 /*
  * The table of entry types. A new type does not compile until it has a row, and a row does not
- * compile until it names every function.
+ * compile until it names the type's first data format and every function.
  */
 #include "cell/entries/entries.h"
 
@@ -29,71 +29,74 @@ static void no_pointers(struct entry_block *b, struct entry *e)
 /* clang-format off */
 /* The rows are counted, so the row after a missing one gets a negative index and is rejected. */
 enum { RULES_BEFORE = __COUNTER__ };
-#define RULE(kind, apply, steps, paths, copy, traits) \
-	[(kind) == __COUNTER__ - RULES_BEFORE ? (kind) : -1] = {apply, steps, paths, copy, traits}
+#define RULE(kind, first_format, apply, steps, paths, copy, traits) \
+	[(kind) == __COUNTER__ - RULES_BEFORE ? (kind) : -1] = \
+		{apply, steps, paths, copy, traits, first_format}
 
 const struct entry_rule entry_rules[] = {
-	RULE(ENTRY_EPOCH, apply_epoch, few_steps, no_paths, no_pointers, 0),
-	RULE(ENTRY_SESSION_CREATE, apply_session_create, few_steps, no_paths, copy_session_create,
-	     0),
-	RULE(ENTRY_SESSION_END, apply_session_end, steps_of_session_end, no_paths, no_pointers,
+	RULE(ENTRY_EPOCH, 0, apply_epoch, few_steps, no_paths, no_pointers, 0),
+	RULE(ENTRY_SESSION_CREATE, 0, apply_session_create, few_steps, no_paths,
+	     copy_session_create, 0),
+	RULE(ENTRY_SESSION_END, 0, apply_session_end, steps_of_session_end, no_paths, no_pointers,
 	     ENTRY_NEEDS_SESSION | ENTRY_BATCHED | ENTRY_RETRIED),
-	RULE(ENTRY_NODE_CREATE, apply_node_create, steps_of_node_create, paths_of_node_create,
+	RULE(ENTRY_NODE_CREATE, 0, apply_node_create, steps_of_node_create, paths_of_node_create,
 	     copy_node_create, ENTRY_CHANGES_DATA),
-	RULE(ENTRY_NODE_DELETE, apply_node_delete, steps_of_node_delete, paths_of_node_delete,
+	RULE(ENTRY_NODE_DELETE, 0, apply_node_delete, steps_of_node_delete, paths_of_node_delete,
 	     no_pointers, ENTRY_CHANGES_DATA | ENTRY_BATCHED),
-	RULE(ENTRY_NODE_WRITE, apply_node_write, steps_of_node_write, paths_of_node_write,
+	RULE(ENTRY_NODE_WRITE, 0, apply_node_write, steps_of_node_write, paths_of_node_write,
 	     copy_node_write, ENTRY_CHANGES_DATA),
-	RULE(ENTRY_NODE_SET_ACL, apply_node_set_acl, few_steps, paths_of_set_acl, copy_set_acl,
+	RULE(ENTRY_NODE_SET_ACL, 0, apply_node_set_acl, few_steps, paths_of_set_acl, copy_set_acl,
 	     ENTRY_CHANGES_DATA),
-	RULE(ENTRY_KEEP, apply_keep, steps_of_keep, no_paths, no_pointers, ENTRY_NEEDS_SESSION),
-	RULE(ENTRY_CLOSE, apply_close, steps_of_close, paths_of_close, no_pointers,
+	RULE(ENTRY_KEEP, 0, apply_keep, steps_of_keep, no_paths, no_pointers, ENTRY_NEEDS_SESSION),
+	RULE(ENTRY_CLOSE, 0, apply_close, steps_of_close, paths_of_close, no_pointers,
 	     ENTRY_NEEDS_SESSION | ENTRY_BATCHED | ENTRY_RETRIED),
-	RULE(ENTRY_NODE_REAP, apply_node_reap, steps_of_reap, paths_of_reap, no_pointers,
+	RULE(ENTRY_NODE_REAP, 0, apply_node_reap, steps_of_reap, paths_of_reap, no_pointers,
 	     ENTRY_CHANGES_DATA | ENTRY_RETRIED),
-	RULE(ENTRY_ACQUIRE, apply_acquire, steps_of_acquire, no_paths, copy_acquire,
+	RULE(ENTRY_ACQUIRE, 0, apply_acquire, steps_of_acquire, no_paths, copy_acquire,
 	     ENTRY_NEEDS_SESSION | ENTRY_BATCHED),
-	RULE(ENTRY_RELEASE, apply_release, steps_of_release, no_paths, no_pointers,
+	RULE(ENTRY_RELEASE, 0, apply_release, steps_of_release, no_paths, no_pointers,
 	     ENTRY_NEEDS_SESSION | ENTRY_BATCHED | ENTRY_RETRIED),
-	RULE(ENTRY_CANCEL, apply_cancel, steps_of_cancel, no_paths, no_pointers,
+	RULE(ENTRY_CANCEL, 0, apply_cancel, steps_of_cancel, no_paths, no_pointers,
 	     ENTRY_NEEDS_SESSION | ENTRY_BATCHED | ENTRY_RETRIED),
-	RULE(ENTRY_LOCK_DELAY_END, apply_lock_delay_end, steps_of_lock_delay_end, no_paths,
+	RULE(ENTRY_LOCK_DELAY_END, 0, apply_lock_delay_end, steps_of_lock_delay_end, no_paths,
 	     no_pointers, ENTRY_EPOCH_BOUND | ENTRY_BATCHED | ENTRY_RETRIED),
-	RULE(ENTRY_REVOKE, apply_revoke, steps_of_revoke, no_paths, copy_revoke,
+	RULE(ENTRY_REVOKE, 0, apply_revoke, steps_of_revoke, no_paths, copy_revoke,
 	     ENTRY_BATCHED | ENTRY_RETRIED),
-	RULE(ENTRY_MULTI, apply_multi, steps_of_multi, paths_of_multi, copy_multi,
+	RULE(ENTRY_MULTI, 0, apply_multi, steps_of_multi, paths_of_multi, copy_multi,
 	     ENTRY_CHANGES_DATA | ENTRY_BATCHED),
-	RULE(ENTRY_SESSION_MARK, apply_session_mark, steps_of_session_mark, no_paths,
+	RULE(ENTRY_SESSION_MARK, 0, apply_session_mark, steps_of_session_mark, no_paths,
 	     copy_session_mark, ENTRY_EPOCH_BOUND),
-	RULE(ENTRY_SESSION_UNMARK, apply_session_unmark, few_steps, no_paths, no_pointers,
+	RULE(ENTRY_SESSION_UNMARK, 0, apply_session_unmark, few_steps, no_paths, no_pointers,
 	     ENTRY_NEEDS_SESSION | ENTRY_RETRIED),
-	RULE(ENTRY_SESSION_CACHES, apply_session_caches, few_steps, no_paths, no_pointers,
+	RULE(ENTRY_SESSION_CACHES, 0, apply_session_caches, few_steps, no_paths, no_pointers,
 	     ENTRY_NEEDS_SESSION),
-	RULE(ENTRY_LEASE_RAISE, apply_lease_raise, few_steps, no_paths, no_pointers, 0),
-	RULE(ENTRY_DIGEST, apply_digest, few_steps, no_paths, no_pointers, 0),
-	RULE(ENTRY_CACHE_TERMS, apply_cache_terms, few_steps, no_paths, copy_cache_terms,
+	RULE(ENTRY_LEASE_RAISE, 0, apply_lease_raise, few_steps, no_paths, no_pointers, 0),
+	RULE(ENTRY_DIGEST, 0, apply_digest, few_steps, no_paths, no_pointers, 0),
+	RULE(ENTRY_CACHE_TERMS, CELL_FORMAT_CACHE, apply_cache_terms, few_steps, no_paths,
+	     copy_cache_terms, ENTRY_EPOCH_BOUND),
+	RULE(ENTRY_HISTORY_LIMITS, CELL_FORMAT_HISTORY, apply_history_limits,
+	     steps_of_history_limits, no_paths, no_pointers, 0),
+	RULE(ENTRY_CONTINUE, CELL_FORMAT_BATCHES, apply_continue, steps_of_continue, no_paths,
+	     no_pointers, ENTRY_BATCHED | ENTRY_RETRIED),
+	RULE(ENTRY_SESSION_CACHE_END, CELL_FORMAT_CACHE_END, apply_session_caches, few_steps,
+	     no_paths, no_pointers, ENTRY_NEEDS_SESSION),
+	RULE(ENTRY_VISIT, CELL_FORMAT_ZNODES, apply_visit, few_steps, no_paths, copy_visit,
 	     ENTRY_EPOCH_BOUND),
-	RULE(ENTRY_HISTORY_LIMITS, apply_history_limits, steps_of_history_limits, no_paths,
-	     no_pointers, 0),
-	RULE(ENTRY_CONTINUE, apply_continue, steps_of_continue, no_paths, no_pointers,
-	     ENTRY_BATCHED | ENTRY_RETRIED),
-	RULE(ENTRY_SESSION_CACHE_END, apply_session_caches, few_steps, no_paths, no_pointers,
-	     ENTRY_NEEDS_SESSION),
-	RULE(ENTRY_VISIT, apply_visit, few_steps, no_paths, copy_visit, ENTRY_EPOCH_BOUND),
-	RULE(ENTRY_CHANGE, apply_change, steps_of_change, no_paths, copy_change,
+	RULE(ENTRY_CHANGE, CELL_FORMAT_ZNODES, apply_change, steps_of_change, no_paths, copy_change,
 	     ENTRY_NEEDS_SESSION | ENTRY_EPOCH_BOUND | ENTRY_BATCHED),
-	RULE(ENTRY_CAPACITY, apply_capacity, few_steps, no_paths, no_pointers, 0),
-	RULE(ENTRY_QUOTA, apply_quota, steps_of_quota, no_paths, copy_quota, 0),
-	RULE(ENTRY_PRUNE, apply_prune, steps_of_prune, paths_of_prune, copy_prune,
-	     ENTRY_CHANGES_DATA),
-	RULE(ENTRY_CLAIM, apply_claim_entry, steps_of_claim, paths_of_claim, copy_claim,
-	     ENTRY_EPOCH_BOUND | ENTRY_BATCHED),
-	RULE(ENTRY_EXTEND, apply_claim_entry, steps_of_claim, no_paths, copy_claim,
-	     ENTRY_EPOCH_BOUND | ENTRY_BATCHED),
-	RULE(ENTRY_UNCLAIM, apply_claim_entry, steps_of_claim, paths_of_unclaim, copy_claim,
-	     ENTRY_EPOCH_BOUND | ENTRY_BATCHED),
-	RULE(ENTRY_CLAIM_CLOCK, apply_claim_entry, steps_of_claim, no_paths, copy_claim,
-	     ENTRY_EPOCH_BOUND | ENTRY_BATCHED),
+	RULE(ENTRY_CAPACITY, CELL_FORMAT_SPACE, apply_capacity, few_steps, no_paths, no_pointers,
+	     0),
+	RULE(ENTRY_QUOTA, CELL_FORMAT_SPACE, apply_quota, steps_of_quota, no_paths, copy_quota, 0),
+	RULE(ENTRY_PRUNE, CELL_FORMAT_PRUNE, apply_prune, steps_of_prune, paths_of_prune,
+	     copy_prune, ENTRY_CHANGES_DATA),
+	RULE(ENTRY_CLAIM, CELL_FORMAT_CLAIMS, apply_claim_entry, steps_of_claim, paths_of_claim,
+	     copy_claim, ENTRY_EPOCH_BOUND | ENTRY_BATCHED),
+	RULE(ENTRY_EXTEND, CELL_FORMAT_CLAIMS, apply_claim_entry, steps_of_claim, no_paths,
+	     copy_claim, ENTRY_EPOCH_BOUND | ENTRY_BATCHED),
+	RULE(ENTRY_UNCLAIM, CELL_FORMAT_CLAIMS, apply_claim_entry, steps_of_claim, paths_of_unclaim,
+	     copy_claim, ENTRY_EPOCH_BOUND | ENTRY_BATCHED),
+	RULE(ENTRY_CLAIM_CLOCK, CELL_FORMAT_CLAIMS, apply_claim_entry, steps_of_claim, no_paths,
+	     copy_claim, ENTRY_EPOCH_BOUND | ENTRY_BATCHED),
 };
 /* clang-format on */
 
@@ -110,6 +113,11 @@ static const struct entry_rule *rule_of(const struct entry *e)
 bool entry_has(const struct entry *e, enum entry_trait trait)
 {
 	return (rule_of(e)->traits & trait) != 0;
+}
+
+bool cell_format_has_type(const struct cell *c, const struct entry *e)
+{
+	return cell_meta(c)->format >= rule_of(e)->first_format;
 }
 
 struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)

@@ -327,6 +327,25 @@ static void upgrade(void **state)
 	release(c);
 }
 
+static void a_new_entry_type_is_refused_until_the_upgrade(void **state)
+{
+	struct simulated_cell *c = mem_zalloc(sizeof(*c));
+	const struct entry entry = {.kind = ENTRY_CAPACITY};
+	struct replica *r;
+
+	(void)state;
+	c->first_format = true;
+	make(c, 3);
+	run(c, 3 * NS_PER_S);
+	r = &c->replicas[master_of(c)];
+	assert_int_equal(engine_propose(r->engine, now(r), &entry), ERROR_UNIMPLEMENTED);
+	assert_int_equal(change(c, master_of(c), WIRE_MEMBER_FINISH_UPGRADE, 0), ERROR_OK);
+	run(c, NS_PER_S);
+	assert_non_null(strstr(r->notes, "needs a newer data format"));
+	assert_int_equal(engine_propose(r->engine, now(r), &entry), ERROR_OK);
+	release(c);
+}
+
 /* Asks, and waits for the answer. */
 static struct said call_of(struct simulated_cell *c, uint32_t m, struct request request)
 {
@@ -727,6 +746,7 @@ int main(void)
 		cmocka_unit_test(memory_lost),
 		cmocka_unit_test(applied_values_are_freed),
 		cmocka_unit_test(upgrade),
+		cmocka_unit_test(a_new_entry_type_is_refused_until_the_upgrade),
 		cmocka_unit_test(late_write_from_before_an_upgrade),
 		cmocka_unit_test(upgrade_without_one),
 		cmocka_unit_test(newcomer_takes_no_older_members),
