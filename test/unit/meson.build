@@ -323,6 +323,17 @@ else
     args: ['-c', 'echo "cmocka (package libcmocka-dev) is not installed: no unit test was built"; exit 77'])
 endif
 
+# The logs of earlier releases. replay/record compiles its own files; `capture` is for test/lint.
+apply_log = executable('apply_log', 'replay/apply_log.c', dependencies: codec_dep)
+static_library('capture', 'replay/capture.c', 'replay/thresholds.c',
+  dependencies: [codec_dep, fixtures['cell'], cmocka_dep], kwargs: fixture_options)
+test('replay', python, args: ['-B', files('replay/replay_test.py'), apply_log], suite: 'unit',
+  timeout: 300)
+if not sanitized
+  test('replay-planted', python, args: ['-B', files('replay/planted_test.py')], suite: 'nightly',
+    timeout: 900)
+endif
+
 # Threads of the daemon, which is no library.
 if cmocka_dep.found()
   unused_wrapped = []
