@@ -49,7 +49,8 @@ def late_copies():
         assert g.call(method, PATH, id=name, **query)[0] == 200
 
     def by_tool(command, name):
-        c.chubby(command, PATH, "--id", name, *(["--for", "1h"] if command == "claim" else []))
+        c.chubby(command, PATH, "--id", name, *(["--for", "1h"] if command == "claim" else []),
+                 servers=c.servers)  # The default addresses would bypass the relays.
 
     with relayed(3, tls=False) as (c, relays), HttpGateway(c) as g:
         # The tool's first request only fetches a stamp.
