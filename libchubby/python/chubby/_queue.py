@@ -127,7 +127,7 @@ class BaseJob:
 
     async def _consume(self, a: Attempt) -> None:
         """Outlasts call timeouts, because giving up the lock would run a finished job again."""
-        may_be_deleted = False
+        may_be_deleted = was_refused = False
         while True:
             try:
                 return await self._delete(a)
@@ -139,6 +139,9 @@ class BaseJob:
                 if not may_be_deleted:
                     raise
             except ChubbyError as error:
+                if may_be_deleted and error.code is Code.GUARD_FAILED and not was_refused:
+                    was_refused = True  # An earlier copy may have been applied just before.
+                    continue
                 if not may_be_deleted or not (a.session.has_ended
                                               or error.code is Code.HANDLE_STALE):
                     raise
