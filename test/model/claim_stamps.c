@@ -6,10 +6,9 @@
  * its earlier connections still arrive. The master may be replaced, and may forget the claim's
  * record. Whenever the job has no open call, the lock must be as the job left it.
  *
- * Workers extend the claim at any time, with the job's id. Their extensions must not keep a request
- * with a recent stamp from being accepted. The job may extend too. If it has
- * given up a request, it first waits until that request's stamp is no longer recent. A late copy of
- * an extension must never reach a later claim.
+ * Workers extend the claim at any time, with the job's id, and so may the job. Extensions must not
+ * starve another request, and a late copy of one must never reach a later claim. The model has no
+ * time: every stamp counts as recent, and a pause of the extensions may end at any moment.
  *
  * usage: claim_stamps [NAME=NUMBER...], names as in the table `options`. Exit status 1: a
  * violation.
@@ -25,16 +24,16 @@ static int bound = 1;    /* A stamp is valid only in its epoch. */
 static int floors = 1;   /* A forgotten record leaves a lower bound for stamps. */
 static int early = 1;    /* The record is written when the request is accepted, not applied. */
 static int streams = 1;  /* Only the stream of the latest accepted request needs no new stamp. */
-static int passes = 1;   /* A recent stamp passes the extensions that have overtaken it. */
-static int ages = 1;     /* An older stamp does not pass them. */
+static int passes = 1;   /* An extension passes the extensions that have overtaken it. */
+static int alone = 1;    /* A claim or a release does not pass them. */
+static int yields = 1;   /* Instead, extensions pause until it has been sent again. */
 static int bars = 1;     /* No stamp passes a claim or a release. */
 static int inherits = 1; /* A new record takes the forgotten requests for claims or releases. */
 
 static const struct search_option options[] = {
-	{"compares", &compares, 1}, {"bound", &bound, 1},
-	{"floors", &floors, 1},     {"early", &early, 1},
-	{"streams", &streams, 1},   {"passes", &passes, 1},
-	{"ages", &ages, 1},         {"bars", &bars, 1},
+	{"compares", &compares, 1}, {"bound", &bound, 1},     {"floors", &floors, 1},
+	{"early", &early, 1},       {"streams", &streams, 1}, {"passes", &passes, 1},
+	{"alone", &alone, 1},       {"yields", &yields, 1},   {"bars", &bars, 1},
 	{"inherits", &inherits, 1}, {NULL, NULL, 0},
 };
 
@@ -56,7 +55,6 @@ struct state {
 	struct stamp now;                     /* of the master */
 	uint8_t record, record_stream, floor; /* The stream counts from 1; 0: there is no record. */
 	uint8_t barrier;                      /* the count of the latest claim or release */
-	uint8_t recent;                       /* the smallest count that is recent */
 	uint8_t has_worker_extended;
 	struct request log[LOG], sent[STREAMS];
 	/* The remaining fields belong to the job. */
@@ -83,8 +81,6 @@ static void job_sends(struct state s)
 
 static void job_begins(struct state s, uint8_t kind)
 {
-	if (s.has_call && kind == EXTEND)
-		s.recent = ++s.now.count;
 	s.stream += s.has_call; /* It gives up its open call. */
 	s.step++;
 	s.kind = kind;
@@ -115,7 +111,7 @@ static bool is_current(const struct state *s, const struct request *r)
 	if (bound && r->stamp.epoch != s->now.epoch)
 		return false;
 	if (passes && s->record_stream != 0 && (r->stamp.count >= s->barrier || !bars) &&
-	    (r->stamp.count >= s->recent || !ages))
+	    (r->kind == EXTEND || !alone))
 		return true;
 	return !compares || r->stamp.count >= (s->record_stream != 0 ? s->record : s->floor);
 }
@@ -144,7 +140,8 @@ static void worker_extends(struct state s)
 static void progress_check(struct state s, struct request again)
 {
 	again.stamp = s.now;
-	record(&s, STREAMS, EXTEND);
+	if (again.kind == EXTEND || !yields)
+		record(&s, STREAMS, EXTEND);
 	if (!is_current(&s, &again))
 		search_violation("extensions starve a request");
 }
@@ -196,7 +193,7 @@ static void master_changes(struct state s)
 		s.is_sent &= s.log[i].kind == NONE || s.log[i].stream != s.stream;
 	memset(s.log, 0, sizeof(s.log));
 	s.now = (struct stamp){.epoch = (uint8_t)(s.now.epoch + 1)};
-	s.record = s.record_stream = s.floor = s.barrier = s.recent = 0;
+	s.record = s.record_stream = s.floor = s.barrier = 0;
 	visit(&s, "the master changes, with the job", s.stream);
 }
 

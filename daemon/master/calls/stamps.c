@@ -6,12 +6,14 @@
 #include "base/check.h"
 
 #define NS_PER_COUNT 1000
+#define PAUSE_SLACK_NS (100 * NS_PER_MS)
 
 /* Two claims with the same key share a record, which can only cause a needless refusal. */
 struct claim_stamp_record {
 	uint64_t key, count;
 	uint64_t barrier; /* Only extensions were accepted after this count. */
 	struct stream_id stream;
+	uint64_t paused_until; /* the count until which no extension is accepted */
 };
 
 /* The oldest record is replaced, so its count is at least that of every forgotten one. */
@@ -43,6 +45,15 @@ static struct claim_stamp_record *record_for(const struct claim_stamps *s, uint6
 	return oldest;
 }
 
+static struct claim_stamp_record *record_of(const struct claim_stamps *s,
+					    const struct claim_change *claim)
+{
+	const uint64_t key = key_of(claim);
+	struct claim_stamp_record *r = s->sets != NULL ? record_for(s, key) : NULL;
+
+	return r != NULL && r->key == key ? r : NULL;
+}
+
 void claim_stamps_reset(struct claim_stamps *s, struct epoch epoch)
 {
 	free(s->sets);
@@ -72,19 +83,44 @@ bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_cha
 		return true;
 	if (stamp.epoch.n != s->epoch.n || stamp.count > s->count)
 		return false;
-	if (r == NULL || stamp.count >= r->count)
-		return true;
-	return r->key == key && stamp.count >= r->barrier &&
+	return r == NULL || stamp.count >= r->count;
+}
+
+bool claim_stamp_trails_extensions(const struct claim_stamps *s, const struct claim_change *claim,
+				   struct wire_stamp stamp)
+{
+	const struct claim_stamp_record *r = record_of(s, claim);
+
+	return r != NULL && stamp.epoch.n == s->epoch.n && stamp.count >= r->barrier &&
+	       stamp.count <= s->count &&
 	       s->count - stamp.count < CLAIM_STAMP_RECENT_NS / NS_PER_COUNT;
+}
+
+/* The age of the stamp is at least its sender's round-trip time. */
+void claim_extensions_pause(struct claim_stamps *s, const struct claim_change *claim,
+			    struct wire_stamp stamp, int64_t limit_ns)
+{
+	const int64_t age_ns = (int64_t)(s->count - stamp.count) * NS_PER_COUNT;
+	const int64_t pause_ns = time_earlier(age_ns + age_ns / 2 + PAUSE_SLACK_NS, limit_ns);
+	struct claim_stamp_record *r = record_of(s, claim);
+
+	if (r != NULL && pause_ns > 0 && r->paused_until <= s->count)
+		r->paused_until = s->count + (uint64_t)pause_ns / NS_PER_COUNT;
+}
+
+bool claim_extensions_are_paused(const struct claim_stamps *s, const struct claim_change *claim)
+{
+	const struct claim_stamp_record *r = record_of(s, claim);
+
+	return r != NULL && r->paused_until > s->count;
 }
 
 bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_change *claim,
 			   struct wire_stamp stamp)
 {
-	const uint64_t key = key_of(claim);
-	const struct claim_stamp_record *r = s->sets != NULL ? record_for(s, key) : NULL;
+	const struct claim_stamp_record *r = record_of(s, claim);
 
-	return r != NULL && r->key == key && stamp.epoch.n == s->epoch.n && stamp.count == r->count;
+	return r != NULL && stamp.epoch.n == s->epoch.n && stamp.count == r->count;
 }
 
 void claim_stamps_note_extension(struct claim_stamps *s, const struct claim_change *claim,
@@ -98,7 +134,7 @@ void claim_stamps_note_extension(struct claim_stamps *s, const struct claim_chan
 	r = record_for(s, key);
 	if (r->key != key)
 		r->barrier = r->count; /* A forgotten request may have been a release. */
-	*r = (struct claim_stamp_record){key, ++s->count, r->barrier, stream};
+	*r = (struct claim_stamp_record){key, ++s->count, r->barrier, stream, 0};
 }
 
 void claim_stamps_note(struct claim_stamps *s, const struct claim_change *claim,

@@ -9,8 +9,10 @@
  * nobody does so for a late copy.
  *
  * Many workers may extend one claim, and a distant sender would then never have a current stamp.
- * Extensions neither create nor end a claim, so a request may pass those that have overtaken it,
- * provided that its stamp is recent. The count keeps up with the clock, and so shows a stamp's age.
+ * Extensions do not conflict with each other, so one with a recent stamp passes those that have
+ * overtaken it. A claim or a release must not, because their senders may rely on the outcome. It is
+ * refused, and the extensions pause until it has been sent again. The count keeps up with the clock,
+ * and so shows a stamp's age.
  *
  * Nothing is replicated, because a stamp is valid only in its epoch. The table has a fixed size,
  * and a forgotten record costs at most one more round trip. test/model/claim_stamps.c is the model.
@@ -39,6 +41,13 @@ struct wire_stamp claim_stamp_now(const struct claim_stamps *s);
 /* Returns whether the request may take effect. That is always true without a stamp. */
 bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_change *claim,
 			    struct stream_id stream, struct wire_stamp stamp);
+/* Returns whether the stamp is recent, and only extensions have been accepted since. */
+bool claim_stamp_trails_extensions(const struct claim_stamps *s, const struct claim_change *claim,
+				   struct wire_stamp stamp);
+/* Pauses the extensions for the sender of such a stamp, at most for `limit_ns`. */
+void claim_extensions_pause(struct claim_stamps *s, const struct claim_change *claim,
+			    struct wire_stamp stamp, int64_t limit_ns);
+bool claim_extensions_are_paused(const struct claim_stamps *s, const struct claim_change *claim);
 /* Returns whether this is the stamp of the latest accepted request about the claim. */
 bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_change *claim,
 			   struct wire_stamp stamp);

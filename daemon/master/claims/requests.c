@@ -40,6 +40,25 @@ static bool request_is_valid(struct master *m, const struct inbound *in)
 	return false;
 }
 
+static bool stamp_admits(struct master *m, const struct inbound *in, const struct draft *d)
+{
+	const struct claim_change *c = &d->entry.claim;
+	const struct wire_stamp stamp = in->r->claim.stamp;
+	int64_t limit_ns = TIME_NEVER;
+
+	if (claim_stamp_is_current(&m->claims.stamps, c, in->stream, stamp))
+		return true;
+	if (!claim_stamp_trails_extensions(&m->claims.stamps, c, stamp))
+		return false;
+	if (d->entry.kind == ENTRY_EXTEND)
+		return true;
+	/* The request may be a late copy, for which the claim must not expire. */
+	if (d->claim != NULL)
+		limit_ns = (d->claim->claim->deadline_ms - c->clock_ms) * NS_PER_MS / 2;
+	claim_extensions_pause(&m->claims.stamps, c, stamp, limit_ns);
+	return false;
+}
+
 /* Fills in the fields that the three entries share. On failure it answers the call. */
 static bool draft_begin(struct master *m, struct inbound *in, enum entry_kind kind, struct draft *d)
 {
@@ -72,7 +91,7 @@ static bool draft_begin(struct master *m, struct inbound *in, enum entry_kind ki
 	if ((kind != ENTRY_UNCLAIM || d->claim == NULL) &&
 	    !path_allowed(m, r->principal, path, HANDLE_WRITE, &why))
 		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
-	else if (!claim_stamp_is_current(&m->claims.stamps, c, in->stream, r->claim.stamp))
+	else if (!stamp_admits(m, in, d))
 		claim_reply_stale(m, in->call, r->kind);
 	else
 		return true;
@@ -198,6 +217,12 @@ void extend_request(struct master *m, struct inbound *in)
 	if (in->r->claim.undoes.present) {
 		grant_undo(m, in, &d);
 		reply_error(m, in->call, MESSAGE_EXTEND, ERROR_LOCK_LOST, NULL);
+		return;
+	}
+	if (claim_extensions_are_paused(&m->claims.stamps, &d.entry.claim)) {
+		claim_reply_retry(
+			m, in->call, MESSAGE_EXTEND,
+			"another request about this claim goes first; send the request again");
 		return;
 	}
 	d.entry.claim.token.n = in->r->claim.fencing_token;

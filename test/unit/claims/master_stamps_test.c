@@ -63,17 +63,32 @@ static void only_a_recent_stamp_passes_extensions(void **state)
 {
 	struct world *w = *state;
 	const struct wire_stamp earlier = current(w), held = done(w, MESSAGE_CLAIM, "a")->stamp;
-	struct wire_stamp next;
 
 	done(w, MESSAGE_EXTEND, "a");
-	expect_stale(w, 2, MESSAGE_UNCLAIM, "a", earlier);
+	expect_stale(w, 2, MESSAGE_EXTEND, "a", earlier);
 	assert_int_equal(stamped(w, 0, MESSAGE_EXTEND, "a", held)->error, ERROR_OK);
 	world_pass(w, CLAIM_STAMP_RECENT_NS + NS_PER_MS);
 	expect_stale(w, 2, MESSAGE_EXTEND, "a", held);
-	next = expect_stale(w, 2, MESSAGE_UNCLAIM, "a", held);
-	world_pass(w, CLAIM_STAMP_RECENT_NS / 2);
+	expect_stale(w, 2, MESSAGE_UNCLAIM, "a", held);
 	done(w, MESSAGE_EXTEND, "a");
-	assert_true(stamped(w, 2, MESSAGE_UNCLAIM, "a", next)->unclaim.released);
+}
+
+static void extensions_pause_for_a_release_that_they_have_overtaken(void **state)
+{
+	struct world *w = *state;
+	struct wire_stamp stamp = done(w, MESSAGE_CLAIM, "a")->stamp;
+
+	/* Nobody repeats the first release in time, so its pause ends by itself. */
+	for (int round = 0; round < 2; round++) {
+		world_pass(w, 500 * NS_PER_MS);
+		done(w, MESSAGE_EXTEND, "a");
+		stamp = expect_stale(w, 2, MESSAGE_UNCLAIM, "a", stamp);
+		world_pass(w, 500 * NS_PER_MS);
+		assert_int_equal(stamped(w, 1, MESSAGE_EXTEND, "a", stamp)->error,
+				 ERROR_UNAVAILABLE);
+	}
+	assert_true(stamped(w, 2, MESSAGE_UNCLAIM, "a", stamp)->unclaim.released);
+	assert_int_equal(stamped(w, 1, MESSAGE_EXTEND, "a", current(w))->error, ERROR_LOCK_LOST);
 }
 
 static void a_failover_voids_all_stamps(void **state)
@@ -129,7 +144,7 @@ static void a_forgotten_claim_stays_protected(void **state)
 		assert_false(claim_stamp_is_current(&s, &claim, (struct stream_id){1}, before));
 	}
 	claim_stamps_note_extension(&s, &claim, (struct stream_id){2});
-	assert_false(claim_stamp_is_current(&s, &claim, (struct stream_id){1}, before));
+	assert_false(claim_stamp_trails_extensions(&s, &claim, before));
 	assert_true(claim_stamp_is_current(&s, &claim, (struct stream_id){1}, claim_stamp_now(&s)));
 	claim_stamps_reset(&s, (struct epoch){0});
 }
@@ -140,6 +155,7 @@ int main(void)
 		TEST(a_stamp_serves_one_connection),
 		TEST(a_request_without_a_stamp_counts_before_it_is_applied),
 		TEST(only_a_recent_stamp_passes_extensions),
+		TEST(extensions_pause_for_a_release_that_they_have_overtaken),
 		TEST(a_failover_voids_all_stamps),
 		TEST(a_grant_is_undone_unless_another_request_has_followed),
 		cmocka_unit_test(a_forgotten_claim_stays_protected),
