@@ -42,6 +42,7 @@ subdir('fleet')
 subdir('chaos')
 subdir('rehearsal')
 subdir('abi')
+subdir('compat')
 subdir('man')
 
 test('results', python, args: cell_run + files('results_test.py'), suite: 'unit', env: cell_env)
