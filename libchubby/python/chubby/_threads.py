@@ -581,7 +581,7 @@ class Client(BaseClient):
         That is the version of the written files if at most one node was created. After a
         transaction that creates several, get() returns each file's version.
 
-        The guards must come first. Otherwise nothing changes, and the error has `failed_op`.
+        The guards must come first. If one fails, nothing changes, and the error has `failed_op`.
         """
         return run(_multi.multi(self, ops))
 
