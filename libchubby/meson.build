@@ -25,6 +25,7 @@ chubby_admin = static_library('chubby_admin', 'admin/cell_init.c', 'admin/operat
   kwargs: part_options)
 chubby_client = static_library('chubby_client',
   files('api/claim.c', 'api/offer.c'),
+  files('holds/client.c', 'holds/hold.c', 'holds/steps.c'),
   files('discovery/members.c', 'discovery/registration.c', 'discovery/service.c'),
   files('recipes/barrier_tickets.c', 'recipes/key_name.c'),
   files('recipes/assignment.c', 'recipes/sha256.c', 'recipes/shard.c', 'recipes/shards.c', 'recipes/shards_join.c'),
@@ -64,12 +65,12 @@ libchubby = shared_library('chubby', soversion: '0', version: meson.project_vers
 # A name without the version, for deploy/quickstart.
 alias_target('shared-library', libchubby)
 chubby_dep = declare_dependency(link_with: libchubby, include_directories: lib_inc)
-# For other projects, which are to find chubby.h and none of the headers beside it.
+# For other projects, which are to find the public headers and none of those beside them.
 subdir('include')
 meson.override_dependency('libchubby', declare_dependency(link_with: libchubby,
   include_directories: public_inc, sources: public_header, version: meson.project_version()))
 
-install_headers('chubby.h')
+install_headers('chubby.h', 'chubby_hold.h', 'chubby_hold.hpp')
 import('pkgconfig').generate(name: 'libchubby', filebase: 'libchubby', version: meson.project_version(),
   description: 'Locks, small files and sessions of a Chubby cell (TLS needs libssl.so.3 when it runs)',
   libraries: ['-L${libdir}', '-lchubby'])

@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/units.h"
 
-#define LOCK_DELAY_MAX_MS 60000
 /* The cell ends the wait too, this much later, in case this process does not. */
 #define SERVER_WAIT_SLACK_NS (2 * NS_PER_S)
 

@@ -17,6 +17,12 @@
 
 #include "driver/call.h"
 
+#define LOCK_DELAY_MAX_MS 60000
+
+/* ---- connect.c ------------------------------------------------------------------------------ */
+/* Does the same as chubby_disconnect(), but waits no longer even for a master that is busy. */
+void disconnect_within(struct chubby *cell, int64_t wait_ns);
+
 /* ---- node.c --------------------------------------------------------------------------------- */
 /* Do the same as chubby_open() and chubby_close(), with the time at which the caller stops
  * waiting; 0: as usual. */
@@ -66,8 +72,9 @@ struct wanted_lock {
 	const struct chubby_acquire_options *options;
 	const struct lock_until *until;
 	struct chubby_handle *handle; /* NULL: not opened yet */
-	bool ephemeral, keeps_node;   /* see struct session_request for the second */
-	int wait_flags;               /* of an ephemeral lock */
+	bool ephemeral;
+	bool keeps_node, may_read; /* see struct session_request */
+	int wait_flags;            /* of an ephemeral lock */
 };
 /* Opens the node, and makes it if it does not exist. lock_obtain() does so too. */
 MUST_USE enum chubby_code lock_prepare(struct wanted_lock *w, struct chubby_error *ret_error);
@@ -83,6 +90,10 @@ struct chubby_lock *lock_of_handle(struct chubby_handle *h);
 void locks_free(struct chubby *cell);
 
 /* ---- lock_ephemeral.c ------------------------------------------------------------------------ */
+/* Starts the request that opens and locks a node. chubby_open_locked_finish() finishes it. */
+MUST_USE enum chubby_code open_lock_start(const struct wanted_lock *w,
+					  const struct chubby_acquire_options *options,
+					  struct call_form form, struct chubby_error *ret_error);
 /* Makes one attempt with these options, and sets w->handle if it succeeds. */
 MUST_USE enum chubby_code ephemeral_lock_obtain(struct wanted_lock *w,
 						const struct chubby_acquire_options *options,

@@ -465,6 +465,12 @@ void chubby_disconnect(struct chubby *cell)
 	(void)operator_disconnect(cell);
 }
 
+void disconnect_within(struct chubby *cell, int64_t wait_ns)
+{
+	cell->close_within_ns = wait_ns;
+	chubby_disconnect(cell);
+}
+
 void chubby_abandon(struct chubby *cell)
 {
 	if (cell != NULL)

@@ -7,9 +7,9 @@
 #include "api/owner.h"
 #include "base/check.h"
 
-static enum chubby_code ephemeral_start(const struct wanted_lock *w,
-					const struct chubby_acquire_options *options,
-					struct call_form form, struct chubby_error *ret_error)
+enum chubby_code open_lock_start(const struct wanted_lock *w,
+				 const struct chubby_acquire_options *options,
+				 struct call_form form, struct chubby_error *ret_error)
 {
 	struct client_request ask;
 	struct wire_acquire *acquire = &ask.request.acquire;
@@ -35,6 +35,7 @@ static enum chubby_code ephemeral_start(const struct wanted_lock *w,
 	ask.path = w->path;
 	ask.lock.ephemeral_path = bytes_of_text(w->path);
 	ask.lock.keeps_node = w->keeps_node;
+	ask.lock.may_read = w->may_read;
 	if (acquire->wait_ns == 0)
 		ask.deadline_ns = w->until != NULL ? w->until->try_ns : 0;
 	return client_call_start(w->cell, &ask, form, ret_error);
@@ -51,7 +52,7 @@ enum chubby_code ephemeral_lock_obtain(struct wanted_lock *w,
 				       struct chubby_error *ret_error)
 {
 	struct chubby_call call;
-	enum chubby_code code = ephemeral_start(w, options, form_blocking(&call), ret_error);
+	enum chubby_code code = open_lock_start(w, options, form_blocking(&call), ret_error);
 
 	if (code != CHUBBY_OK ||
 	    !client_call_finish_begin(&call, CALL_EPHEMERAL_LOCK, &code, ret_error))
@@ -74,7 +75,7 @@ enum chubby_code chubby_lock_ephemeral_start(struct chubby *cell, const char *pa
 				      .owner = owner,
 				      .wait_flags = wait_flags};
 
-	return ephemeral_start(&w, options, form_callback(done, context, ret_call), ret_error);
+	return open_lock_start(&w, options, form_callback(done, context, ret_call), ret_error);
 }
 
 enum chubby_code chubby_lock_ephemeral_finish(struct chubby_call *call,
@@ -97,12 +98,10 @@ enum chubby_code chubby_open_locked_start(struct chubby *cell, const char *path,
 					  struct chubby_call **ret_call,
 					  struct chubby_error *ret_error)
 {
-	const struct wanted_lock w = {.cell = cell,
-				      .path = path,
-				      .owner = owner,
-				      .keeps_node = true};
+	const struct wanted_lock w = {
+		.cell = cell, .path = path, .owner = owner, .keeps_node = true, .may_read = true};
 
-	return ephemeral_start(&w, options, form_callback(done, context, ret_call), ret_error);
+	return open_lock_start(&w, options, form_callback(done, context, ret_call), ret_error);
 }
 
 enum chubby_code chubby_open_locked_finish(struct chubby_call *call, struct chubby_lock **ret_lock,

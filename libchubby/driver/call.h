@@ -42,7 +42,7 @@ struct held_row {
 struct lock_call {
 	struct bytes ephemeral_path; /* see struct session_request, also for the next one */
 	int64_t wait_until_ns;
-	bool keeps_node;                /* see struct session_request */
+	bool keeps_node, may_read;      /* see struct session_request */
 	struct chubby_handle *unlocked; /* of a CLOSE; freed when the call is done */
 	bool claim_id_is_private;       /* see struct session_request */
 };

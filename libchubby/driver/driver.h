@@ -103,6 +103,7 @@ struct chubby {
 	atomic_bool leaving;   /* since chubby_disconnect() */
 	atomic_bool abandoned; /* by chubby_abandon() */
 	atomic_bool disconnecting;
+	int64_t close_within_ns; /* set before the last post; 0: the usual time */
 
 	sem_t connected;      /* posted once: safe, or refused */
 	bool connect_is_news; /* no thread waits for it: callbacks report whether it opens */

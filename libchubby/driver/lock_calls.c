@@ -12,7 +12,7 @@ static void ephemeral_handle_create(struct chubby_call *call)
 	const struct wire_grant grant = call->reply.open.grant;
 	const struct request open = {.open = {.path = call->lock.ephemeral_path,
 					      .handle_number = {call->handle_number},
-					      .read = call->lock.keeps_node,
+					      .read = call->lock.may_read,
 					      .write = true}};
 	struct chubby_handle *h = handle_new(call->cell, &open, &call->reply);
 

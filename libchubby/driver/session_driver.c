@@ -401,6 +401,7 @@ static void call_begin(struct chubby *cell, int64_t now_ns, struct chubby_call *
 		.ephemeral_path = c->lock.ephemeral_path,
 		.wait_until_ns = c->lock.wait_until_ns,
 		.keeps_node = c->lock.keeps_node,
+		.may_read = c->lock.may_read,
 		.unlocks = c->lock.unlocked != NULL,
 		.claim_id_is_private = c->lock.claim_id_is_private,
 	};
@@ -433,6 +434,8 @@ static bool post_handle(struct chubby *cell, int64_t now_ns, struct post *p)
 	case POST_CLOSE:
 		if (atomic_load(&cell->abandoned))
 			session_abandon(cell->session, now_ns);
+		else if (cell->close_within_ns != 0)
+			session_close_by(cell->session, now_ns, now_ns + cell->close_within_ns);
 		else
 			session_close(cell->session, now_ns, now_ns + CLOSE_TIMEOUT_NS);
 		return false;

@@ -9,6 +9,7 @@ void ephemeral_begin(struct session *s, struct call *c, const struct session_req
 	CHECK(c->request.kind == MESSAGE_ACQUIRE && c->request.handle.size == 0);
 	e->handle_number = r->handle_number;
 	e->keeps_node = r->keeps_node;
+	e->may_read = r->may_read;
 	e->path_size = r->ephemeral_path.size;
 	memcpy(e->path, r->ephemeral_path.data, e->path_size);
 	HASH_ADD(hh, s->ephemerals, handle_number, sizeof(e->handle_number), e);
@@ -30,7 +31,7 @@ void ephemeral_send_open(struct session *s, const struct call *c)
 	r.open.handle_number.n = c->handle_number;
 	r.open.create = WIRE_CREATE_MAY;
 	r.open.write = r.open.acquires = true;
-	r.open.read = c->ephemeral->keeps_node;
+	r.open.read = c->ephemeral->may_read;
 	r.open.ephemeral = !c->ephemeral->keeps_node;
 	r.open.acquire = c->request.acquire;
 	link_send(s, c->id, &r);

@@ -17,7 +17,7 @@ struct ephemeral {
 	uint64_t handle_number; /* key */
 	uint64_t instance;
 	uint64_t lost_grant; /* the driver has no handle yet on which to record a loss */
-	bool owns_handle, keeps_node;
+	bool owns_handle, keeps_node, may_read;
 	UT_hash_handle hh; /* in session->ephemerals */
 	size_t path_size;
 	uint8_t path[];

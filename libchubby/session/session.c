@@ -237,6 +237,12 @@ void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns)
 	 * clients would wait for the locks until the session has run out in the cell. */
 }
 
+void session_close_by(struct session *s, int64_t now_ns, int64_t deadline_ns)
+{
+	session_close(s, now_ns, deadline_ns);
+	s->close_limit_ns = deadline_ns;
+}
+
 void session_abandon(struct session *s, int64_t now_ns)
 {
 	if (close_begin(s, now_ns))

@@ -188,7 +188,8 @@ struct session_request {
 	/* An ACQUIRE without a handle takes the ephemeral lock of this path, which is copied, under
 	 * a new `handle_number`. Its result is that of an OPEN, with a grant. */
 	struct bytes ephemeral_path;
-	bool keeps_node; /* with that path: a new node is persistent, and the handle may read it */
+	bool keeps_node; /* with that path: a new node is persistent */
+	bool may_read;   /* with that path: the handle may read the node */
 	/* Unless it is 0, this replaces `deadline_ns` once the cell has queued an ACQUIRE.
 	 * offer.h describes its meaning for an OFFER. */
 	int64_t wait_until_ns;
@@ -225,6 +226,8 @@ void session_poison(struct session *s, int64_t now_ns, uint64_t handle_number);
  * when the cell has answered, or at `deadline_ns`. If the session holds anything, a responsive
  * master gets up to SESSION_CLOSE_EXTENSION_NS more. */
 void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns);
+/* Does the same, but never extends the deadline. */
+void session_close_by(struct session *s, int64_t now_ns, int64_t deadline_ns);
 /* Closes the session at once without telling the cell, where it lasts until its lease expires. */
 void session_abandon(struct session *s, int64_t now_ns);
 

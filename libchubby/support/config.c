@@ -223,6 +223,19 @@ enum chubby_code chubby_config_set(struct chubby_config *c, const char *name, co
 	return code;
 }
 
+struct chubby_config *config_copy(const struct chubby_config *config)
+{
+	struct chubby_config *c = chubby_config_new();
+	const char **texts[] = {&c->servers, &c->cell,        &c->tls,
+				&c->command, &c->cache_bytes, &c->deadlocks};
+
+	if (config != NULL)
+		*c = *config;
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		*texts[i] = *texts[i] != NULL ? mem_strdup(*texts[i]) : NULL;
+	return c;
+}
+
 void chubby_config_free(struct chubby_config *c)
 {
 	if (c == NULL)

@@ -24,6 +24,8 @@ struct chubby_config {
 
 /* Borrows the texts of `options`, which may be NULL. */
 struct chubby_config config_of_options(const struct chubby_options *options);
+/* Returns a copy for chubby_config_free(). `config` may be NULL. */
+struct chubby_config *config_copy(const struct chubby_config *config);
 /* INVALID_ARGUMENT if a time is out of its range. Only options can be wrong in this way, since
  * chubby_config_set() takes no such value. */
 enum chubby_code config_check_times(const struct chubby_config *config,

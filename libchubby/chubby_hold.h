@@ -1,0 +1,97 @@
+/*
+ * Holds a lock of a chubby cell, without callbacks. chubby_hold(3) has the details and examples.
+ *
+ * A *client* opens sessions as they are needed. A *hold* is one acquisition of one lock. Once a
+ * hold is lost, it stays lost; acquire the lock again to get a new hold with a new fencing token.
+ *
+ * Any thread may call any function, but an object must not be in use while it is freed. A client
+ * and its holds can be freed in any order. They stay with the parent after a fork(). `ret_error`
+ * may be NULL. For `wait_ms`, -1 means no limit, and 0 or another negative number means no wait.
+ */
+#ifndef CHUBBY_HOLD_API_H
+#define CHUBBY_HOLD_API_H
+
+#include "chubby.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+struct chubby_client;
+struct chubby_hold;
+
+/* Creates a client with a copy of `config`, or with the defaults if that is NULL. This never fails:
+ * the first acquire connects. All holds of a client share one session. */
+CHUBBY_API struct chubby_client *chubby_client_new(const struct chubby_config *config);
+/* Cancels all present and future waits of the client. It is safe in a signal handler. Locks stay
+ * held until they are released. NULL is allowed. */
+CHUBBY_API void chubby_client_cancel(struct chubby_client *client);
+/* The session ends once the client and all its holds are freed. NULL is allowed. */
+CHUBBY_API void chubby_client_free(struct chubby_client *client);
+
+#define CHUBBY_WAIT_FOREVER (-1)
+#define CHUBBY_NO_LOCK_DELAY (-2)
+
+/* Zero selects the safe default for every member. */
+struct chubby_hold_options {
+	bool shared;           /* Other shared holders are admitted. */
+	bool ephemeral;        /* The node exists only while it is in use, for per-key locks. */
+	bool background;       /* The acquire returns at once; chubby_hold_wait() has the result. */
+	const char *owner;     /* a text that `chubby who` shows */
+	const char *address;   /* Makes the path an election, and publishes this for its leader. */
+	int64_t lock_delay_ms; /* 1 to 60000, or CHUBBY_NO_LOCK_DELAY; the default is 15 s */
+	uint64_t reserved[8];  /* must be zero */
+};
+
+/* Acquires the lock, and creates its node and parents if they are missing. The wait continues
+ * through outages and expired sessions. `options` may be NULL. On failure, *ret_hold is NULL.
+ *
+ * BUSY, DEADLINE_EXCEEDED: the lock was not free at once, or in time. UNAVAILABLE: no master
+ * answered in that time, or in 3 seconds if that is longer. CANCELLED: the wait was cancelled. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_hold_acquire(
+	struct chubby_client *client, const char *path, int64_t wait_ms,
+	const struct chubby_hold_options *options, struct chubby_hold **ret_hold,
+	struct chubby_error *ret_error);
+
+/* These are 0 and "" until the lock is granted. After that they never change, and stay valid until
+ * the hold is freed. */
+CHUBBY_API uint64_t chubby_hold_token(const struct chubby_hold *hold);
+CHUBBY_API const char *chubby_hold_fence_name(const struct chubby_hold *hold);
+CHUBBY_API const char *chubby_hold_sequencer(const struct chubby_hold *hold);
+
+/* Returns true from the grant until the release or any loss: the lease has run out, the session has
+ * ended, the lock was revoked, or its node was deleted. */
+CHUBBY_API bool chubby_hold_is_held(struct chubby_hold *hold);
+
+enum chubby_hold_state {
+	CHUBBY_HOLD_WAITING = 1,   /* A background acquire has no result yet. */
+	CHUBBY_HOLD_HELD = 2,      /* The lock is held. */
+	CHUBBY_HOLD_CANCELLED = 3, /* The program has cancelled; a granted lock is still held. */
+	CHUBBY_HOLD_ENDED = 4,     /* The lock was lost or released, or the acquire has failed. */
+};
+
+/* Sleeps for `wait_ms`, and returns the state. It returns early if the hold has ended or was
+ * cancelled, and once to report the grant of a background acquire. `ret_error` explains every
+ * state but HELD; its code is LOCK_LOST after any loss. */
+CHUBBY_API enum chubby_hold_state chubby_hold_wait(struct chubby_hold *hold, int64_t wait_ms,
+						   struct chubby_error *ret_error);
+/* Returns a descriptor that is readable whenever chubby_hold_wait() would return early, or -1 with
+ * errno. The first call creates it. Do not read or close it. */
+CHUBBY_API int chubby_hold_fd(struct chubby_hold *hold);
+/* Does the same as chubby_client_cancel(), for this hold alone. */
+CHUBBY_API void chubby_hold_cancel(struct chubby_hold *hold);
+
+/* Releases the lock, and waits at most 2 seconds for the cell. OK: the lock was held throughout.
+ * LOCK_LOST: it was lost earlier. OUTCOME_UNKNOWN: no loss is known, but the cell has not confirmed
+ * that, and the release continues in the background. NOT_HELD: it was never granted. */
+CHUBBY_API enum chubby_code chubby_hold_release(struct chubby_hold *hold,
+						struct chubby_error *ret_error);
+/* Releases the lock if necessary, and frees the hold. With the option `background`, this does not
+ * wait for the release. NULL is allowed. */
+CHUBBY_API void chubby_hold_free(struct chubby_hold *hold);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

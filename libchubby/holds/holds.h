@@ -1,0 +1,131 @@
+/*
+ * holds: the functions of chubby_hold.h, built on the asynchronous calls of chubby.h.
+ *
+ *   client.c   a client, its connections, and the thread that serves its timers and cancellations
+ *   steps.c    the state machine of one hold, from its first request to its end
+ *   hold.c     the functions that the application calls on a hold
+ *
+ * One mutex guards a client and all its holds, and any thread that has it may advance a hold.
+ * Nothing waits for the cell with that mutex. Discarding a call or closing a handle does wait for
+ * its running callback, so callbacks never wait for the mutex: if it is taken, they leave the hold
+ * to the client's thread.
+ */
+#ifndef CHUBBY_HOLDS_HOLDS_H
+#define CHUBBY_HOLDS_HOLDS_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/types.h>
+
+#include "base/time.h"
+#include "chubby_hold.h"
+
+/* A connection outlives its expiry for as long as holds use its handles and calls. */
+struct hold_connection {
+	struct chubby_client *client;
+	struct chubby *cell; /* owned */
+	uint32_t users;
+	atomic_uint lapses; /* how often its lease has run out */
+	bool is_silent;     /* The latest release was not confirmed in time. */
+	struct hold_connection *next;
+};
+
+struct chubby_client {
+	struct chubby_config *config; /* owned */
+	_Atomic(pid_t) pid;           /* of the process that first acquired; 0: none has */
+	atomic_int bell;              /* an eventfd that wakes the thread; -1: there is no thread */
+	atomic_bool is_cancelled;
+	atomic_bool wants_scan; /* Any hold may have changed. */
+	atomic_int cancellers;  /* The client is not freed while one of them rings the bell. */
+
+	pthread_mutex_t mutex;
+	pthread_t thread;
+	bool is_freed, has_warned;
+	int64_t due_ns;                      /* No hold has an earlier timer. */
+	struct hold_connection *connections; /* owned; the newest first */
+	struct chubby_hold *holds;           /* borrowed from the application */
+
+	pthread_mutex_t news_mutex; /* guards the next list; nothing else is locked under it */
+	struct chubby_hold *news;   /* the holds that callbacks have left to the thread */
+};
+
+enum hold_step {
+	HOLD_STEP_PAUSE,    /* The next attempt begins at `due_ns`. */
+	HOLD_STEP_LOCK,     /* opens the node and waits for its lock */
+	HOLD_STEP_MKDIR,    /* creates a missing parent */
+	HOLD_STEP_OPEN,     /* opens the directory of an election */
+	HOLD_STEP_CAMPAIGN, /* waits for its lock */
+	HOLD_STEP_ANNOUNCE, /* creates the file with the leader's address */
+	HOLD_STEP_CLEAR,    /* deletes that file of a former leader */
+	HOLD_STEP_CONFIRM,  /* has the grant, and waits for a valid lease */
+	HOLD_STEP_HELD,
+	HOLD_STEP_ENDED,
+};
+
+struct chubby_hold {
+	struct chubby_client *client;
+	char *path, *owner, *address; /* owned; the last two may be NULL */
+	struct chubby_acquire_options options;
+	bool is_ephemeral, is_background;
+	int64_t wait_until_ns;   /* the end of the wait for the lock */
+	int64_t answer_until_ns; /* the end of the wait for a master */
+
+	enum hold_step step;
+	int64_t due_ns, backoff_ns;
+	size_t parent_bytes; /* the prefix of the path that HOLD_STEP_MKDIR creates */
+	struct hold_connection *connection;
+	struct chubby_call *call;        /* owned */
+	struct chubby_lock *lock;        /* owned */
+	struct chubby_handle *announced; /* owned; keeps the file with the address */
+	unsigned lapses;                 /* of the connection, at the grant */
+
+	char *fence_name, *sequencer; /* owned; written once, before the token */
+	_Atomic(uint64_t) token;
+	_Atomic(char *) cause; /* owned; why the cell has taken the lock away */
+	atomic_bool is_cancelled;
+	bool is_grant_news; /* No wait has reported the grant yet. */
+	bool is_released;
+	enum chubby_code release_code;
+	struct chubby_error error; /* why the hold has ended, or its latest attempt has failed */
+	pthread_cond_t changed;
+	int fd; /* an eventfd, or -1 */
+	bool is_fd_readable;
+
+	struct chubby_hold *prev, *next, *news_prev, *news_next;
+};
+
+/* ---- client.c ------------------------------------------------------------------------------- */
+
+bool hold_client_is_inherited(const struct chubby_client *c);
+/* Take and release the mutex for a thread of the application, which cannot be cancelled in between.
+ * The second one frees a client that has no user left. */
+int hold_client_enter(struct chubby_client *c);
+void hold_client_leave(struct chubby_client *c, int cancel_state);
+/* Sets a flag that cancels waits, and wakes the thread. It is async-signal-safe. */
+void hold_client_cancel(struct chubby_client *c, atomic_bool *flag);
+/* Has the hold advanced, from one of its callbacks. */
+void hold_notify(struct chubby_hold *h);
+
+/* The remaining functions need the mutex. */
+
+enum chubby_code hold_client_add(struct chubby_hold *h, struct chubby_error *ret_error);
+void hold_client_remove(struct chubby_hold *h);
+void hold_timer_set(struct chubby_hold *h, int64_t due_ns);
+/* Gives the hold a connection that has not expired. */
+enum chubby_code hold_connect(struct chubby_hold *h, struct chubby_error *ret_error);
+void hold_connection_put(struct hold_connection *k);
+/* Returns how long to wait for the confirmation of a release, or of the session's end. */
+int64_t hold_connection_timeout_ms(const struct hold_connection *k);
+
+/* ---- steps.c -------------------------------------------------------------------------------- */
+
+/* Takes the steps that are due, notices a loss, and wakes the hold's waiters. */
+void hold_advance(struct chubby_hold *h);
+bool hold_is_cancelled(const struct chubby_hold *h);
+/* Returns whether chubby_hold_wait() returns at once. */
+bool hold_has_news(const struct chubby_hold *h);
+/* Gives up the hold's wait or lock, and its connection, without waiting. If `ret_call` is not NULL,
+ * it receives the call that releases the lock. */
+void hold_drop(struct chubby_hold *h, struct chubby_call **ret_call);
+
+#endif
