@@ -1,8 +1,10 @@
 """What the shared library exports, by libabigail: functions, and the types that they show; and the
 numbers of chubby.h, which programs are compiled with.
 
-Only what chubby.h declares counts: a struct that it merely names may change as it likes.
+Only what chubby.h and the chubby_*.h beside it declare counts: a struct that they merely name
+may change as it likes.
 """
+import glob
 import json
 import os
 import re
@@ -27,6 +29,10 @@ def _run(*arguments):
                           env=dict(os.environ, LC_ALL="C"))
 
 
+def _with_siblings(header):
+    return glob.glob(glob.escape(header[:-len(".h")]) + "*.h")
+
+
 def _need_debug(built):
     if not os.path.exists(built):
         raise RuntimeError(f"{built} is not there: build first")
@@ -42,10 +48,11 @@ def describe(built, header):
     _need_debug(built)
     with tempfile.TemporaryDirectory() as scratch:
         out = os.path.join(scratch, "abi")
-        # A directory with this header alone, since all that is declared elsewhere is private.
+        # A directory with these headers alone, since all that is declared elsewhere is private.
         public = os.path.join(scratch, "public")
         os.mkdir(public)
-        shutil.copy(header, public)
+        for path in _with_siblings(header):
+            shutil.copy(path, public)
         r = _run("abidw", *PORTABLE, "--headers-dir", public, "--drop-private-types", "--out-file",
                  out, built)
         if r.returncode != 0 or not os.path.exists(out):
@@ -81,8 +88,10 @@ def compare(baseline, built, header):
 
 def numbers(header):
     """The constants of the header. Flags are passed as int, so that no exported type has them."""
-    with open(header, encoding="utf-8") as f:
-        text = re.sub(r"/\*.*?\*/|//[^\n]*", " ", f.read(), flags=re.S)
+    text = ""
+    for path in _with_siblings(header):
+        with open(path, encoding="utf-8") as f:
+            text += re.sub(r"/\*.*?\*/|//[^\n]*", " ", f.read(), flags=re.S)
     found = {name: " ".join(value.split())
              for name, value in re.findall(r"\b(CHUBBY_\w+)\s*=\s*([^,}]+)", text)}
     for name, value in re.findall(r"(?m)^#define (CHUBBY_\w+)[ \t]+(\S.*?)\s*$", text):

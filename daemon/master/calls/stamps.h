@@ -11,8 +11,8 @@
  * Many workers may extend one claim, and a distant sender would then never have a current stamp.
  * Extensions do not conflict with each other, so one with a recent stamp passes those that have
  * overtaken it. A claim or a release must not, because their senders may rely on the outcome. It is
- * refused, and the extensions pause until it has been sent again. The count keeps up with the clock,
- * and so shows a stamp's age.
+ * refused, and the extensions pause until it has been sent again. The count keeps up with the
+ * clock, and so shows a stamp's age.
  *
  * Nothing is replicated, because a stamp is valid only in its epoch. The table has a fixed size,
  * and a forgotten record costs at most one more round trip. test/model/claim_stamps.c is the model.

@@ -13,8 +13,8 @@
  * get larger. */
 #define READ_DIR_MAX_BYTES ((size_t)512 << 10)
 
-const char too_many_handles[] =
-	"too many open handles in this session: the limit is 10,000, and each lock uses one; release some, or use another session";
+const char too_many_handles[] = "too many open handles in this session: the limit is 10,000, and "
+				"each lock uses one; release some, or use another session";
 static const char no_directory[] = "there is no such directory to make it in";
 static const char used_before[] = "this handle number was used before in the session";
 

@@ -44,6 +44,11 @@ int main(void)
 	return 0;
 }
 """
+HOLD_USERS = """add_languages('cpp', native: false)
+foreach name : ['c', 'cc']
+  executable(name, 'hold_user.' + name, dependencies: dependency('libchubby'))
+endforeach
+"""
 QUICK = ["-Doptimization=0"]  # what is tested is whether it builds, not how well
 
 
@@ -102,7 +107,9 @@ def subproject() -> None:
         assert "url = URL\n" in wrap and "revision = COMMIT\n" in wrap, wrap
         write(f"{room}/job/subprojects/chubby.wrap",
               wrap.replace("URL", f"file://{room}/chubby").replace("COMMIT", commit))
-        write(f"{room}/job/meson.build", page("In a meson project", "meson"))
+        write(f"{room}/job/meson.build", page("In a meson project", "meson") + HOLD_USERS)
+        for name in "hold_user.c", "hold_user.cc":
+            shutil.copy(os.path.join(os.path.dirname(__file__), name), f"{room}/job")
         write(f"{room}/job/job.c", JOB)
         hidden = files_to_hide()
         os.mkdir(f"{room}/layer")
@@ -113,8 +120,10 @@ def subproject() -> None:
         # Although a library may be installed here.
         run(*without, "meson", "setup", "build", "--wrap-mode=forcefallback", *QUICK,
             at=f"{room}/job")
-        run(*without, "ninja", "-C", "build", "job", at=f"{room}/job")
+        run(*without, "ninja", "-C", "build", "job", "c", "cc", at=f"{room}/job")
         assert run("build/job", at=f"{room}/job", CHUBBY_SERVERS=c.servers) == "alone\n"
+        for name in "c", "cc":
+            assert run(f"build/{name}", at=f"{room}/job", CHUBBY_SERVERS=c.servers) == "held\n"
 
 
 @cases.nightly_case
