@@ -20,7 +20,7 @@ PACKAGES_QUICK=(libcmocka-dev sqlite3 clang-format mandoc)
 # What `test/run` needs besides.
 PACKAGES_BASIC=(
 	"${PACKAGES_QUICK[@]}" python3-grpcio python3-protobuf protobuf-compiler-grpc
-	abigail-tools jq openssl git curl
+	abigail-tools jq openssl git curl libuv1-dev
 )
 # What docs/site/build needs. It also uses go and javadoc if they are installed.
 PACKAGES_SITE=(

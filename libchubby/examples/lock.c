@@ -5,30 +5,26 @@
  *
  * The servers come from CHUBBY_SERVERS ("host:port,host:port").
  */
-#include <chubby.h>
+#include <chubby_hold.h>
+#include <inttypes.h>
 #include <stdio.h>
 
 int main(int argc, char **argv)
 {
 	const char *path = argc > 1 ? argv[1] : "/ls/local/example";
+	struct chubby_client *client = chubby_client_new(NULL);
 	struct chubby_error error;
-	struct chubby *cell;
-	struct chubby_lock *lock;
+	struct chubby_hold *hold;
+	enum chubby_code code = chubby_hold_acquire(client, path, 30000, NULL, &hold, &error);
 
-	if (chubby_connect(NULL, &cell, &error) != CHUBBY_OK) {
-		fprintf(stderr, "lock: %s\n", error.message);
-		return 1;
+	if (code == CHUBBY_OK) {
+		/* Present the token to the storage before reading, and with each write. */
+		printf("holding %s with token %" PRIu64 "\n", path, chubby_hold_token(hold));
+		code = chubby_hold_release(hold, &error);
 	}
-	if (chubby_lock(cell, path, NULL, &lock, &error) != CHUBBY_OK) {
+	if (code != CHUBBY_OK)
 		fprintf(stderr, "lock: %s\n", error.message);
-		chubby_disconnect(cell);
-		return 1;
-	}
-	/* Here the work is done. First give the token to the storage, before you read anything
-	 * there: from then on it refuses every older holder. Then send the token with each
-	 * write. */
-	printf("holding %s with token %llu\n", path, (unsigned long long)chubby_lock_token(lock));
-	chubby_unlock(lock);
-	chubby_disconnect(cell);
-	return 0;
+	chubby_hold_free(hold);
+	chubby_client_free(client);
+	return code == CHUBBY_OK ? 0 : 1;
 }

@@ -19,3 +19,8 @@ endforeach
 example_programs += executable('example_per_key', 'per_key/per_key.c', dependencies: chubby_dep)
 example_programs += executable('example_claim', 'claims/claim.c', dependencies: chubby_dep)
 example_programs += executable('example_discovery', 'discovery/discovery.c', dependencies: chubby_dep)
+libuv_dep = dependency('libuv', required: false)
+if libuv_dep.found() and add_languages('cpp', required: false, native: false)
+  example_programs += executable('example_standby_uv', 'cpp/standby_uv.cpp',
+    dependencies: [chubby_dep, libuv_dep], override_options: ['cpp_std=c++17'])
+endif

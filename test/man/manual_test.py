@@ -20,7 +20,8 @@ SECTIONS = ["NAME", "SYNOPSIS", "DESCRIPTION", "RETURN VALUES", "EXAMPLES", "ERR
 # Pages of the system, which need not be installed where this runs.
 ELSEWHERE = {("psql", "1"), ("mariadb", "1"), ("redis-cli", "1"), ("sqlite3", "1"),
              ("fork", "2"), ("execve", "2"), ("flock", "1"), ("nohup", "1"),
-             ("systemd", "1"), ("systemd.service", "5"), ("exit", "3"), ("date", "1")}
+             ("systemd", "1"), ("systemd.service", "5"), ("exit", "3"), ("date", "1"),
+             ("pthread_cancel", "3")}
 # What only holds once all pages are installed (the references are looked at here), and what is a
 # matter of taste: how long a line of the source is, and the two dashes of an option.
 NOT_HERE = re.compile(r"referenced manual not found|outdated mandoc\.db"
@@ -93,8 +94,9 @@ def names_match():
 
 
 def header_functions():
-    """{name: prototype} of chubby.h, in one line each."""
-    text = re.sub(r"/\*.*?\*/|^#.*?$", "", read("libchubby/chubby.h"), flags=re.S | re.M)
+    """{name: prototype} of the public C headers, in one line each."""
+    text = read("libchubby/chubby.h") + read("libchubby/chubby_hold.h")
+    text = re.sub(r"/\*.*?\*/|^#.*?$", "", text, flags=re.S | re.M)
     found = {}
     for head, name, arguments in re.findall(
             r"(?:CHUBBY_API|CHUBBY_START)\s+([^;()]*?)\b(chubby_\w+)\s*\(([^;]*?)\);", text):
@@ -127,7 +129,7 @@ def prototypes():
     """What the pages declare is what the header declares, all of it, once."""
     declared = header_functions()
     if len(declared) < 50:
-        yield f"only {len(declared)} functions were found in chubby.h"
+        yield f"only {len(declared)} functions were found in the headers"
     described = {}
     for page in installed_names():
         for name, prototype in page_functions(read(f"libchubby/man/{page}.3")).items():
@@ -145,6 +147,18 @@ def codes():
     for code in re.findall(r"\bCHUBBY_\w+", enum):
         if code != "CHUBBY_OK" and f".It Bq Er {code}\n" not in text:
             yield f"chubby_error.3: says nothing of {code}"
+
+
+def hold_names():
+    """chubby_hold(3) names every option, constant and C++ method of its headers."""
+    header, page = read("libchubby/chubby_hold.h"), read("libchubby/man/chubby_hold.3")
+    wanted = [f"Va {name}" for name in re.findall(r"(?m)^\t[\w *]+?(\w+);", header)]
+    wanted += [f"Dv {name}" for name in re.findall(r"(CHUBBY_\w+) [=(]", header)]
+    classes = read("libchubby/chubby_hold.hpp").split("timeout forever", 1)[1]
+    wanted += re.findall(r"(?m)^\t[\w\[][^(\n]*[ *&](\w+\()", classes)
+    for name in wanted:
+        if name not in page:
+            yield f"chubby_hold.3: lacks {name}"
 
 
 def settings():
@@ -229,7 +243,7 @@ def guarantees() -> Iterator[str]:
 
 
 def main():
-    tests = [references, sections, names_match, exports, prototypes, codes, settings,
+    tests = [references, sections, names_match, exports, prototypes, codes, hold_names, settings,
              gateway_settings, quotations, links, guarantees]
     if shutil.which("mandoc"):
         tests.append(lint)

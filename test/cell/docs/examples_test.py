@@ -223,45 +223,75 @@ def claim():
 
 @case
 def election():
-    """elect: the leader is found; while nobody stands for it, an old address is not believed"""
+    """elect: the leader's address is published, and a standby replaces a crashed leader"""
     with cells.Cell(replicas=3) as c:
-        assert "not found" in run(c, "elect", "find", status=1)
-        first = start(c, "elect", "lead", "host-a:80")
-        token = int(re.fullmatch(r"leading with token (\d+)\n", first.stdout.readline())[1])
-        second = start(c, "elect", "lead", "host-b:80")
-        cells.wait_for("the second to wait", lambda: any(
-            x["waiter_count"] for x in c.locks("/ls/local/leader")))
-        assert run(c, "elect", "find") == "host-a:80\n"
+        def leader():
+            return c.chubby("leader", "/ls/local/leader", check=False).stdout
+
+        first = start(c, "elect", "host-a:80")
+        token = leading_token(first.stdout)
+        second = start(c, "elect", "host-b:80")
+        await_waiters(c, "/ls/local/leader", 1)
+        assert leader() == "host-a:80\n"
         first.kill()
         first.communicate()
-        cells.wait_for("the sequencer of the dead to fall", lambda: start(
-            c, "elect", "find").wait(30) == 1, 40, 0.2)
-        # For the time of the lock-delay nobody leads, and the address of the dead is still there.
-        assert "sequencer" in run(c, "elect", "find", status=1)
-        assert c.chubby("cat", "/ls/local/leader").stdout.startswith("host-a:80\n")
-        later = int(re.fullmatch(r"leading with token (\d+)\n", second.stdout.readline())[1])
-        assert later > token
-        assert run(c, "elect", "find") == "host-b:80\n"
+        assert leading_token(second.stdout) > token
+        assert leader() == "host-b:80\n"
         end(second)
-        assert "sequencer" in run(c, "elect", "find", status=1)
+        assert leader() == ""
+
+
+def leading_token(stream):
+    line = stream.readline()
+    assert line.startswith("leading with token "), line
+    return int(line.split()[-1])
+
+
+def await_waiters(c, path, count):
+    cells.wait_for(f"{count} to wait", lambda: any(
+        x["waiter_count"] == count for x in c.locks(path)))
+
+
+def check_service(name):
+    path = "/ls/local/services/billing"
+    with cells.Cell(replicas=1) as c:
+        assert run(c, name, "no-path", status=1).startswith("exiting: ")
+        first = start(c, name, path)
+        tokens = [leading_token(first.stderr)]
+        second, third = start(c, name, path), start(c, name, path)
+        await_waiters(c, path, 2)
+        third.terminate()
+        assert end(third) == ""
+        c.chubby("revoke", "--yes", path)
+        assert re.match("stepping down: .* was lost", first.stderr.readline())
+        tokens.append(leading_token(second.stderr))
+        await_waiters(c, path, 1)
+        second.terminate()
+        end(second)
+        tokens.append(leading_token(first.stderr))
+        assert tokens == sorted(set(tokens)), tokens
+        first.terminate()
+        end(first)
+        assert c.locks() == []
+        last = start(c, name, path)
+        leading_token(last.stderr)
+        c.pause(1)
+        last.terminate()
+        end(last)
+        c.resume(1)
 
 
 @case
 def standing_by():
-    """standby: SIGTERM ends who waits for the lock, and who holds it, at once and in order"""
-    with cells.Cell(replicas=3) as c:
-        first = start(c, "standby", "/ls/local/service")
-        assert re.fullmatch(r"serving with token \d+\n", first.stdout.readline())
-        second, third = (start(c, "standby", "/ls/local/service") for _ in range(2))
-        cells.wait_for("two to wait", lambda: any(
-            x["waiter_count"] == 2 for x in c.locks("/ls/local/service")))
-        second.terminate()
-        assert "asked to exit" in second.communicate(timeout=30)[1] and second.returncode == 0
-        first.terminate()
-        assert end(first) == ""
-        assert third.stdout.readline().startswith("serving")
-        third.terminate()
-        end(third)
+    """standby: takes over, tries again after a revocation, and exits on SIGTERM in each state"""
+    check_service("standby")
+
+
+@case
+def standing_by_with_libuv():
+    """standby_uv: the C++ service behaves as the one in C"""
+    assert os.path.exists(f"{EXAMPLES}/example_standby_uv"), "install libuv1-dev, and reconfigure"
+    check_service("standby_uv")
 
 
 @case
