@@ -1,14 +1,16 @@
 /*
  * libchubby: locks, small files and sessions of a Chubby cell.
  *
- *   struct chubby *cell;
- *   struct chubby_lock *lock;
- *   if (chubby_connect(NULL, &cell, NULL) == CHUBBY_OK &&
- *       chubby_lock(cell, "/ls/local/job", NULL, &lock, NULL) == CHUBBY_OK) {
- *           give_to_storage(chubby_lock_token(lock));      // which refuses smaller ones now
- *           write_to_storage(chubby_lock_token(lock), …);  // after reading there
- *           chubby_unlock(lock);
- *   }
+ * To hold a lock, start with chubby_hold.h, which includes this header:
+ *
+ *   struct chubby_client *client = chubby_client_new(NULL);
+ *   struct chubby_hold *hold;
+ *   if (chubby_hold_acquire(client, "/ls/local/job", -1, NULL, &hold, NULL) == CHUBBY_OK)
+ *           fenced_update(chubby_hold_token(hold));  // passes the fence, reads and writes
+ *   chubby_hold_free(hold);
+ *   chubby_client_free(client);
+ *
+ * The rest of this comment describes the lower-level calls of this header.
  *
  * A session connects this process with the cell. A thread of the library renews it with KeepAlives.
  * While it cannot, the session is in *jeopardy*: calls wait, and the application is told. When the
@@ -523,6 +525,7 @@ CHUBBY_API void chubby_changes_free(struct chubby_changes *changes);
 /* Largest size of a sequencer; a buffer needs one byte more, for the NUL. */
 #define CHUBBY_SEQUENCER_MAX_BYTES 1536
 
+/* Start from chubby_acquire_options_default(): a zeroed lock_delay_ms means no lock-delay. */
 struct chubby_acquire_options {
 	enum chubby_mode mode; /* CHUBBY_FREE means exclusive */
 	int64_t wait_ms; /* longest wait; 0: no limit; -1: do not wait, see chubby_acquire() */

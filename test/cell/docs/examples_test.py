@@ -457,16 +457,9 @@ def readme_program():
     command = re.search(r"`(cc .*?)`", said)[1]
     return command, f"""{include}
 #include <stdio.h>
-static const char *result = "done";
-static uint64_t shown;
-static void show_token(uint64_t token)
+static void fenced_update(uint64_t token)
 {{
-	shown = token;
-}}
-static void write_result(uint64_t token, const char *what)
-{{
-	if (token >= shown)
-		printf("%s under token %llu\\n", what, (unsigned long long)token);
+	printf("done under token %llu\\n", (unsigned long long)token);
 }}
 int main(void)
 {{

@@ -93,7 +93,9 @@ def readme():
     """the commands of the README succeed, and print what it shows"""
     follow("README.md", 6)
     with open(os.path.join(TOP, "README.md"), encoding="utf-8") as f:
-        (program,) = re.findall(r"```python\n(.*?)```", f.read(), re.S)
+        fragment, program = re.findall(r"```(?:c|python)\n(.*?)```", f.read(), re.S)
+    with open(os.path.join(TOP, "docs/tour.md"), encoding="utf-8") as f:
+        assert fragment in f.read(), "examples_test.py compiles only the tour's C fragment"
     assert any(program in command for command, _ in steps("docs/tour.md")), "the tour must run it"
 
 
