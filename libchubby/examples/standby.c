@@ -14,7 +14,7 @@ static struct chubby_client *client;
 static void on_signal(int number)
 {
 	(void)number;
-	chubby_client_cancel(client);
+	chubby_client_cancel(client); /* NOLINT(bugprone-signal-handler,cert-sig30-c) */
 }
 
 int main(int argc, char **argv)
