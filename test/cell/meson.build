@@ -22,6 +22,7 @@ foreach name, sources : {
   'forks': 'library/forks.c',
   'guest': ['library/guest.c', 'library/guest_ends.c', 'library/guest_locks.c',
     'library/guest_system.c'],
+  'hold_orders': ['holds/orders.c', 'programs/want.c'],
   'holder': ['programs/holder.c', 'programs/history.c'],
   'reap_holder': ['reap/holders/holder.c', 'programs/want.c'],
   'shard_worker': ['shards/shard_worker.c', 'programs/want.c'],
@@ -45,6 +46,10 @@ cell_programs += {'told': executable('told', 'child/told.c')}
 zookeeper_mt = cc.find_library('zookeeper_mt', has_headers: 'zookeeper/zookeeper.h', required: false)
 cell_programs += {'zookeeper_client': zookeeper_mt.found() ? executable('zookeeper_client',
   'zookeeper/clients/client.c', dependencies: [zookeeper_mt, threads_dep]) : []}
+hold_libpq = dependency('libpq', method: 'pkg-config', include_type: 'system', required: false)
+cell_programs += {'hold_invoices': hold_libpq.found() ? executable('hold_invoices',
+  'holds/invoices.c', 'programs/want.c', include_directories: 'programs',
+  dependencies: [chubby_dep, hold_libpq]) : []}
 
 # These are linked with the library's parts, so that they can count its messages and hold its threads.
 cell_programs += {
@@ -54,6 +59,11 @@ cell_programs += {
     link_args: '-Wl,--wrap=transport_send,--wrap=copies_find,--wrap=copies_have_readers'),
   'claim_library': executable('claim_library', 'claims/claim_library.c',
     dependencies: chubby_client_dep),
+  'hold_contract': executable('hold_contract', 'holds/contract.c', 'programs/want.c',
+    include_directories: 'programs', dependencies: chubby_client_dep),
+  'hold_costs': executable('hold_costs', 'holds/costs.c', 'programs/want.c',
+    include_directories: 'programs', dependencies: chubby_client_dep,
+    link_args: '-Wl,--wrap=transport_send'),
   'per_key': executable('per_key', 'locks/per_key.c', dependencies: chubby_client_dep,
     link_args: '-Wl,--wrap=transport_send'),
   'recipes': executable('recipes', 'recipes/recipes.c', dependencies: chubby_client_dep,
@@ -307,6 +317,13 @@ cell_tests += [
     'claim_crowd ephemeral_expiry shared_expiry'],
 ]
 
+# chubby_hold.h, in holds/. CI runs the last two with sanitizers only.
+cell_tests += [
+  ['hold_contract',    'cell',    300, 'hold_contract hold_costs'],
+  ['hold_orders',      'nightly', 900, 'hold_orders'],
+  ['hold_service',     'nightly', 900, 'hold_invoices'],
+]
+
 # The cell's side of `chubby reap`.
 cell_tests += [
   ['report_death',     'cell',    180, ''],
@@ -398,6 +415,8 @@ if get_option('b_sanitize') != 'none'
     ['checked-failover',        'checked', 400, 'worker', 'failover kill_masters kill_two --kills 4'],
     ['checked-gateway',         'checked', 400, '', 'gateway own_session_ends'],
     ['checked-gateway_tls',     'checked', 400, '', 'gateway_tls refusals new_files'],
+    ['checked-hold_orders',     'checked', 400, 'hold_orders', 'hold_orders'],
+    ['checked-hold_service',    'checked', 400, 'hold_invoices', 'hold_service'],
     ['checked-http_gateway',    'checked', 400, '', 'http_gateway waiting bad_requests limits'],
     ['checked-identity',        'checked', 400, '', 'identity own_identity'],
     ['checked-handshake',       'checked', 400, '', 'handshake peer_port refused_replica'],
