@@ -123,7 +123,7 @@ static enum chubby_code lost_at_once(struct chubby_hold *h)
 /* Only the present holder can delete the file, so a former one cannot replace its successor's. */
 static enum chubby_code announce_start(struct chubby_hold *h, enum hold_step step)
 {
-	const int flags = CHUBBY_READ | CHUBBY_CREATE | CHUBBY_EXCLUSIVE | CHUBBY_EPHEMERAL;
+	const int flags = CHUBBY_WRITE | CHUBBY_CREATE | CHUBBY_EXCLUSIVE | CHUBBY_EPHEMERAL;
 	const char *sequencer = chubby_lock_sequencer(h->lock);
 	char *path = mem_format("%s/leader", h->path);
 	char *text = sequencer != NULL ? mem_format("%s\n%s", sequencer, h->address) : NULL;
