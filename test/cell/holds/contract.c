@@ -1,6 +1,7 @@
-/* contract CASE: checks the statements of chubby_hold.h. hold_contract_test.py describes the cases. */
+/* contract CASE: checks the contract of chubby_hold.h. hold_contract_test.py describes the cases. */
 #include <errno.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -209,7 +210,7 @@ static void victims_notice(void)
 	WANT(is_readable(polled_fd, HANG_MS));
 	pthread_join(awaiter, NULL);
 	while (chubby_hold_is_held(victims[TESTED]))
-		usleep(1000);
+		sched_yield();
 }
 
 static void victims_free(void)

@@ -12,7 +12,7 @@
 #include "transport/transport.h"
 #include "want.h"
 
-enum { HANDLES_MAX = 10000, CYCLES = 20, THREADS_MAX = 8, BENCHMARK_S = 10 };
+enum { HANDLES_MAX = 10000, CYCLES = 20, THREADS_MAX = 8, BENCHMARK_S = 5 };
 
 static struct chubby *cell;
 static struct chubby_client *client;

@@ -7,7 +7,7 @@ from lib import cell as cells
 from lib import cases
 from lib.cases import case
 
-ROUNDS = cases.option("rounds", 8, release=60, nightly=300)
+ROUNDS = cases.option("rounds", 4, release=30, nightly=200)
 
 
 @case

@@ -37,10 +37,15 @@ static unsigned below(unsigned count)
 	return (unsigned)rand_r(&seed) % count;
 }
 
+/* A request of its own lets the cancellation race with the answer to the other thread. */
 static void *cancel_soon(void *client)
 {
-	usleep(2000);
+	struct chubby_hold *hold;
+
+	if (chubby_hold_acquire(client, "/ls/local/canceller", 0, NULL, &hold, NULL) == CHUBBY_OK)
+		chubby_hold_cancel(hold);
 	chubby_client_cancel(client);
+	chubby_hold_free(hold);
 	return NULL;
 }
 
