@@ -13,6 +13,8 @@
 #include "base/units.h"
 
 #define LOCK_DELAY_DEFAULT_MS 15000
+/* A cancellation is noticed at most this late. */
+#define DIRECT_WAIT_MS 20
 
 static enum chubby_code client_check(const struct chubby_client *c, struct chubby_error *ret_error)
 {
@@ -115,6 +117,35 @@ static enum chubby_code end_report(const struct chubby_hold *h, struct chubby_er
 	return h->error.code;
 }
 
+/* Replaces the callback of a call that is not done yet, and returns the former one. */
+static chubby_done_callback *callback_swap(struct chubby_call *call, chubby_done_callback *done)
+{
+	chubby_done_callback *former = call->function;
+
+	pthread_mutex_lock(&call->cell->calls_mutex);
+	if (!atomic_load(&call->done))
+		call->function = done;
+	pthread_mutex_unlock(&call->cell->calls_mutex);
+	return former;
+}
+
+/* A free lock is granted quickly. Waiting for that call saves the detour through other threads. */
+static void answer_await(struct chubby_hold *h)
+{
+	chubby_done_callback *done;
+
+	if (h->call == NULL)
+		return;
+	h->is_awaited = true;
+	pthread_mutex_unlock(&h->client->mutex);
+	done = callback_swap(h->call, NULL);
+	(void)chubby_call_wait(h->call, DIRECT_WAIT_MS);
+	(void)callback_swap(h->call, done);
+	pthread_mutex_lock(&h->client->mutex);
+	h->is_awaited = false;
+	hold_advance(h);
+}
+
 static enum chubby_code hold_obtain(struct chubby_hold *h, struct chubby_error *ret_error)
 {
 	const enum chubby_code code = hold_client_add(h, ret_error);
@@ -123,6 +154,7 @@ static enum chubby_code hold_obtain(struct chubby_hold *h, struct chubby_error *
 		return code;
 	hold_advance(h);
 	if (!h->is_background) {
+		answer_await(h);
 		while (h->step < HOLD_STEP_HELD)
 			pthread_cond_wait(&h->changed, &h->client->mutex);
 		h->is_grant_news = false;

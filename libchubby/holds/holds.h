@@ -83,6 +83,7 @@ struct chubby_hold {
 	_Atomic(uint64_t) token;
 	_Atomic(char *) cause; /* owned; why the cell has taken the lock away */
 	atomic_bool is_cancelled;
+	bool is_awaited;    /* The acquiring thread waits for `call`; no other may advance. */
 	bool is_grant_news; /* No wait has reported the grant yet. */
 	bool is_released;
 	enum chubby_code release_code;

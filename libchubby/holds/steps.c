@@ -30,6 +30,18 @@ static void on_lost(void *hold, struct chubby_handle *handle, const struct chubb
 	hold_notify(h);
 }
 
+/* This equals chubby_watch(), without a round trip to the library thread: the cell reports a loss
+ * unasked. A loss that has preceded the watch is reported too. */
+static void loss_watch(struct chubby_hold *h)
+{
+	struct chubby_handle *handle = chubby_lock_handle(h->lock);
+
+	callback_threads_lock();
+	event_queue_direct(handle, &(struct watch_wish){CHUBBY_WATCH_LOST, on_lost, h});
+	callback_threads_unlock();
+	grant_loss_report(handle);
+}
+
 static void address_withdraw(struct chubby_hold *h)
 {
 	chubby_close_start(h->announced);
@@ -164,7 +176,6 @@ static enum chubby_code grant_confirm(struct chubby_hold *h)
 	const bool was_safe = chubby_session_is_safe(k->cell);
 	const char *sequencer = chubby_lock_sequencer(h->lock);
 	const uint64_t token = chubby_lock_token(h->lock);
-	enum chubby_code code;
 
 	h->step = HOLD_STEP_CONFIRM;
 	if (token == 0 || !chubby_lock_is_held(h->lock)) {
@@ -173,11 +184,7 @@ static enum chubby_code grant_confirm(struct chubby_hold *h)
 		hold_timer_set(h, clock_now_ns() + BACKOFF_MIN_NS);
 		return clock_now_ns() < h->answer_until_ns ? CHUBBY_OK : master_missing(h);
 	}
-	/* This watch sends no request, and also reports a loss that has preceded it. */
-	code = chubby_watch_start(chubby_lock_handle(h->lock), CHUBBY_WATCH_LOST, on_lost, h,
-				  on_done, h, &h->call, &h->error);
-	if (code != CHUBBY_OK)
-		return code;
+	loss_watch(h);
 	h->fence_name = mem_strdup(chubby_lock_fence_name(h->lock));
 	h->sequencer = mem_strdup(sequencer);
 	atomic_store(&h->token, token);
@@ -191,7 +198,7 @@ static enum chubby_code grant_confirm(struct chubby_hold *h)
 
 /* ---- answers -------------------------------------------------------------------------------- */
 
-/* Missing parents are tried from the deepest one, because upper ones may be closed to the caller. */
+/* Missing parents are tried from the deepest one, because upper ones may be inaccessible. */
 static enum chubby_code parent_start(struct chubby_hold *h, enum chubby_code code, size_t bytes)
 {
 	return code == CHUBBY_NOT_FOUND ? mkdir_start(h, memrchr(h->path, '/', bytes)) : code;
@@ -220,7 +227,8 @@ static enum chubby_code step_finish(struct chubby_hold *h)
 		if (code == CHUBBY_NOT_DIRECTORY)
 			error_report(
 				&h->error, code,
-				"lock %.100s: this or a parent is a file, but the option `address` needs a directory: choose another path",
+				"lock %.100s: this or a parent is a file, but the option `address` needs a "
+				"directory: choose another path",
 				h->path);
 		return code == CHUBBY_OK ? campaign_start(h, directory)
 					 : parent_start(h, code, strlen(h->path));
@@ -255,7 +263,7 @@ static bool is_transient(enum chubby_code code)
 
 static void attempt_failed(struct chubby_hold *h, enum chubby_code code)
 {
-	/* Some programs delete a lock's node after each use, which must not slow down its waiters. */
+	/* Some programs delete a lock's node after each use, which must not delay its waiters. */
 	const int64_t next_ns = clock_now_ns() + (code == CHUBBY_HANDLE_STALE ? 0 : h->backoff_ns);
 
 	hold_drop(h, NULL);
@@ -304,10 +312,6 @@ static void loss_check(struct chubby_hold *h)
 	const char *why = "an operator revoked it, or its node was deleted";
 	struct chubby_error refusal;
 
-	if (h->call != NULL && chubby_call_is_done(h->call)) {
-		chubby_call_discard(h->call);
-		h->call = NULL;
-	}
 	if (chubby_lock_is_held(h->lock) && atomic_load(&k->lapses) == h->lapses)
 		return;
 	if (chubby_session_is_refused(k->cell, &refusal))
@@ -315,7 +319,8 @@ static void loss_check(struct chubby_hold *h)
 	else if (chubby_session_is_expired(k->cell))
 		why = "its session has ended";
 	else if (!atomic_load(&chubby_lock_handle(h->lock)->taken_away))
-		why = "its lease ran out, because the cell was unreachable or this process was paused";
+		why = "its lease ran out, because the cell was unreachable or this process "
+		      "was paused";
 	error_report(&h->error, CHUBBY_LOCK_LOST, "the lock %.100s was lost: %s", h->path, why);
 	h->step = HOLD_STEP_ENDED;
 	address_withdraw(h);
@@ -349,6 +354,8 @@ static void waiters_wake(struct chubby_hold *h)
 
 void hold_advance(struct chubby_hold *h)
 {
+	if (h->is_awaited)
+		return;
 	if (h->step < HOLD_STEP_HELD) {
 		const enum chubby_code code = attempt_advance(h);
 
