@@ -225,11 +225,10 @@ static enum chubby_code step_finish(struct chubby_hold *h)
 	case HOLD_STEP_OPEN:
 		code = chubby_open_finish(call, &directory, NULL, &h->error);
 		if (code == CHUBBY_NOT_DIRECTORY)
-			error_report(
-				&h->error, code,
-				"lock %.100s: this or a parent is a file, but the option `address` needs a "
-				"directory: choose another path",
-				h->path);
+			error_report(&h->error, code,
+				     "lock %.100s: this or a parent is a file, but the option "
+				     "`address` needs a directory: choose another path",
+				     h->path);
 		return code == CHUBBY_OK ? campaign_start(h, directory)
 					 : parent_start(h, code, strlen(h->path));
 	case HOLD_STEP_CAMPAIGN:

@@ -442,7 +442,8 @@ endif
 # Other tests would distort the latencies that these measure, so they run one at a time
 # where time bounds are enforced.
 timed_tests = ['cache-long', 'claim_crowd', 'claim_crowd-long', 'full_cell-long', 'shards',
-  'slow_handshakes-long', 'thin_links-long', 'watch-long', 'web_views-long', 'zookeeper-neighbours']
+  'slow_handshakes-long', 'thin_links-long', 'watch-long', 'web_views-long', 'zookeeper-neighbours',
+  'hold_service']
 
 foreach row : cell_tests
   name = row[0]

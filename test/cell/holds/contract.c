@@ -1,4 +1,4 @@
-/* contract CASE: checks the contract of chubby_hold.h. hold_contract_test.py describes the cases. */
+/* contract CASE: checks chubby_hold.h. hold_contract_test.py describes the cases. */
 #include <errno.h>
 #include <poll.h>
 #include <sched.h>
