@@ -34,7 +34,7 @@ PACKAGES_TEST=(
 	"${PACKAGES_BASIC[@]}" clang-tidy shellcheck pyflakes3 mypy pycodestyle gunicorn
 	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
 	libinih-dev debootstrap python3-venv nodejs lua5.1 php-cli php-curl
-	valgrind clang musl-tools umoci skopeo "${PACKAGES_IMAGE[@]}"
+	cmake valgrind clang musl-tools umoci skopeo "${PACKAGES_IMAGE[@]}"
 	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
 	"${PACKAGES_SITE[@]}" maven
 )

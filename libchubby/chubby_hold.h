@@ -86,8 +86,8 @@ CHUBBY_API void chubby_hold_cancel(struct chubby_hold *hold);
  * that, and the release continues in the background. NOT_HELD: it was never granted. */
 CHUBBY_API enum chubby_code chubby_hold_release(struct chubby_hold *hold,
 						struct chubby_error *ret_error);
-/* Releases the lock if necessary, and frees the hold. With the option `background`, this does not
- * wait for the release. NULL is allowed. */
+/* Releases the lock if necessary, and frees the hold. With the option `background`, this waits for
+ * the cell only if it ends the session. NULL is allowed. */
 CHUBBY_API void chubby_hold_free(struct chubby_hold *hold);
 
 #ifdef __cplusplus

@@ -119,6 +119,11 @@ class [[nodiscard]] hold
 	{
 		return chubby_hold_release(get(), ret_error);
 	}
+	/* Frees the hold. Call this before you acquire the same lock into this variable again. */
+	void reset() noexcept
+	{
+		hold_.reset();
+	}
 
       private:
 	friend class client;

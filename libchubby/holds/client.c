@@ -36,6 +36,8 @@ static void on_session(void *connection, enum chubby_session_event event, enum c
 	(void)reason;
 	if (event != CHUBBY_SESSION_SAFE)
 		atomic_fetch_add(&k->lapses, 1);
+	else
+		atomic_store(&k->client->has_connected, true);
 	atomic_store(&k->client->wants_scan, true);
 	bell_ring(k->client);
 }
@@ -76,7 +78,7 @@ void hold_connection_put(struct hold_connection *k)
 
 int64_t hold_connection_timeout_ms(const struct hold_connection *k)
 {
-	return k->is_silent ? CONFIRM_AGAIN_MS : CONFIRM_MS;
+	return clock_now_ns() < k->silent_until_ns ? CONFIRM_AGAIN_MS : CONFIRM_MS;
 }
 
 static struct hold_connection *connections_take_spent(struct chubby_client *c)

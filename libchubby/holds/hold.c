@@ -10,6 +10,7 @@
 #include "api/owner.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/os/thread.h"
 #include "base/units.h"
 
 #define LOCK_DELAY_DEFAULT_MS 15000
@@ -146,6 +147,29 @@ static void answer_await(struct chubby_hold *h)
 	hold_advance(h);
 }
 
+/* The only thread of a program cannot release a lock while it waits. Its lost holds of that lock
+ * are given back, and one that it still holds ends an unlimited wait. */
+static void self_wait_check(struct chubby_hold *h)
+{
+	for (struct chubby_hold *own = h->client->holds; own != NULL; own = own->next) {
+		if (own->lock == NULL || own->step < HOLD_STEP_HELD ||
+		    strcmp(own->path, h->path) != 0 ||
+		    (own->options.mode == CHUBBY_SHARED && h->options.mode == CHUBBY_SHARED) ||
+		    !thread_is_alone())
+			continue;
+		if (own->step == HOLD_STEP_ENDED) {
+			hold_drop(own, NULL);
+		} else if (h->wait_until_ns == TIME_NEVER) {
+			hold_drop(h, NULL);
+			h->step = HOLD_STEP_ENDED;
+			error_report(
+				&h->error, CHUBBY_ALREADY_HELD,
+				"lock %.100s: this program holds it already: release that hold first",
+				h->path);
+		}
+	}
+}
+
 static enum chubby_code hold_obtain(struct chubby_hold *h, struct chubby_error *ret_error)
 {
 	const enum chubby_code code = hold_client_add(h, ret_error);
@@ -155,6 +179,8 @@ static enum chubby_code hold_obtain(struct chubby_hold *h, struct chubby_error *
 	hold_advance(h);
 	if (!h->is_background) {
 		answer_await(h);
+		if (h->step < HOLD_STEP_HELD)
+			self_wait_check(h);
 		while (h->step < HOLD_STEP_HELD)
 			pthread_cond_wait(&h->changed, &h->client->mutex);
 		h->is_grant_news = false;
@@ -306,8 +332,12 @@ void chubby_hold_cancel(struct chubby_hold *h)
 
 /* ---- releasing ------------------------------------------------------------------------------ */
 
+/* Closing the handle releases its lock, but only a separate Release request proves that the grant
+ * was still valid: the notification of a loss may not have arrived. */
+enum release_form { RELEASE_UNAWAITED, RELEASE_AWAITED, RELEASE_VERIFIED };
+
 /* Releases a lock that is held, and waits for the cell without the mutex. */
-static enum chubby_code release_await(struct chubby_hold *h)
+static enum chubby_code release_await(struct chubby_hold *h, bool verifies)
 {
 	struct hold_connection *k = h->connection;
 	const int64_t timeout_ms = hold_connection_timeout_ms(k);
@@ -315,14 +345,19 @@ static enum chubby_code release_await(struct chubby_hold *h)
 	struct chubby_call *call = NULL;
 
 	k->users++;
-	hold_drop(h, &call);
+	if (verifies)
+		CHECK(chubby_release_start(chubby_lock_handle(h->lock), NULL, NULL, &call, NULL) ==
+		      CHUBBY_OK);
+	else
+		hold_drop(h, &call);
 	pthread_mutex_unlock(&h->client->mutex);
 	if (chubby_call_wait(call, timeout_ms))
-		code = chubby_unlock_finish(call, NULL);
+		code = verifies ? chubby_release_finish(call, NULL)
+				: chubby_unlock_finish(call, NULL);
 	else
 		chubby_call_discard(call);
 	pthread_mutex_lock(&h->client->mutex);
-	k->is_silent = code == CHUBBY_OUTCOME_UNKNOWN;
+	k->silent_until_ns = code == CHUBBY_OUTCOME_UNKNOWN ? clock_now_ns() + CLIENT_TRY_NS : 0;
 	hold_connection_put(k);
 	if (code == CHUBBY_OK || code == CHUBBY_OUTCOME_UNKNOWN)
 		return code;
@@ -332,7 +367,7 @@ static enum chubby_code release_await(struct chubby_hold *h)
 						     : "its session has ended");
 }
 
-static void release_once(struct chubby_hold *h, bool waits)
+static void release_once(struct chubby_hold *h, enum release_form form)
 {
 	bool is_held;
 
@@ -347,10 +382,9 @@ static void release_once(struct chubby_hold *h, bool waits)
 	h->is_released = true;
 	h->release_code = is_held ? CHUBBY_OUTCOME_UNKNOWN : CHUBBY_LOCK_LOST;
 	hold_advance(h); /* Waiters learn of the end before a successor can begin. */
-	if (is_held && waits)
-		h->release_code = release_await(h);
-	else
-		hold_drop(h, NULL);
+	if (is_held && form != RELEASE_UNAWAITED)
+		h->release_code = release_await(h, form == RELEASE_VERIFIED);
+	hold_drop(h, NULL);
 }
 
 enum chubby_code chubby_hold_release(struct chubby_hold *h, struct chubby_error *ret_error)
@@ -361,7 +395,7 @@ enum chubby_code chubby_hold_release(struct chubby_hold *h, struct chubby_error 
 	if (code != CHUBBY_OK)
 		return code;
 	cancel_state = hold_client_enter(h->client);
-	release_once(h, true);
+	release_once(h, RELEASE_VERIFIED);
 	if (chubby_hold_token(h) == 0)
 		code = error_report(ret_error, CHUBBY_NOT_HELD, "the lock %.100s was not granted",
 				    h->path);
@@ -379,13 +413,16 @@ enum chubby_code chubby_hold_release(struct chubby_hold *h, struct chubby_error 
 void chubby_hold_free(struct chubby_hold *h)
 {
 	struct chubby_client *c;
+	bool is_one_of_many;
 	int cancel_state;
 
 	if (h == NULL || hold_client_is_inherited(h->client))
 		return;
 	c = h->client;
 	cancel_state = hold_client_enter(c);
-	release_once(h, !h->is_background);
+	/* A program that is shutting down waits only for the last of its releases. */
+	is_one_of_many = c->holds->next != NULL && atomic_load(&c->is_cancelled);
+	release_once(h, h->is_background || is_one_of_many ? RELEASE_UNAWAITED : RELEASE_AWAITED);
 	hold_client_remove(h);
 	hold_destroy(h);
 	hold_client_leave(c, cancel_state);

@@ -25,8 +25,8 @@ struct hold_connection {
 	struct chubby_client *client;
 	struct chubby *cell; /* owned */
 	uint32_t users;
-	atomic_uint lapses; /* how often its lease has run out */
-	bool is_silent;     /* The latest release was not confirmed in time. */
+	atomic_uint lapses;      /* how often its lease has run out */
+	int64_t silent_until_ns; /* A release was not confirmed shortly before this time. */
 	struct hold_connection *next;
 };
 
@@ -34,14 +34,15 @@ struct chubby_client {
 	struct chubby_config *config; /* owned */
 	_Atomic(pid_t) pid;           /* of the process that first acquired; 0: none has */
 	atomic_int bell;              /* an eventfd that wakes the thread; -1: there is no thread */
-	atomic_bool is_cancelled;
+	atomic_bool is_cancelled, has_connected;
 	atomic_bool wants_scan; /* Any hold may have changed. */
 	atomic_int cancellers;  /* The client is not freed while one of them rings the bell. */
 
 	pthread_mutex_t mutex;
 	pthread_t thread;
 	bool is_freed, has_warned;
-	int64_t due_ns;                      /* No hold has an earlier timer. */
+	int64_t answered_ns; /* when the cell last answered an attempt of any hold */
+	int64_t due_ns;      /* No hold has an earlier timer. */
 	struct hold_connection *connections; /* owned; the newest first */
 	struct chubby_hold *holds;           /* borrowed from the application */
 

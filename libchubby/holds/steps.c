@@ -11,8 +11,6 @@
 
 #define BACKOFF_MIN_NS (20 * NS_PER_MS)
 #define BACKOFF_MAX_NS NS_PER_S
-/* A call with a time limit normally ends by itself, with a more specific error. */
-#define OVERDUE_NS (250 * NS_PER_MS)
 
 static void on_done(void *hold, struct chubby_call *call)
 {
@@ -64,11 +62,18 @@ void hold_drop(struct chubby_hold *h, struct chubby_call **ret_call)
 
 /* ---- requests: each function starts one, and leaves a failure in h->error ------------------- */
 
+/* A request may be queued behind those of other holds, so their answers extend its time. */
+static int64_t answer_deadline(const struct chubby_hold *h)
+{
+	return time_later(h->answer_until_ns, h->client->answered_ns + CLIENT_TRY_NS);
+}
+
 static void step_begin(struct chubby_hold *h, enum hold_step step)
 {
+	const bool has_own_limit = step == HOLD_STEP_LOCK || step == HOLD_STEP_CAMPAIGN;
+
 	h->step = step;
-	hold_timer_set(h, h->answer_until_ns == TIME_NEVER ? TIME_NEVER
-							   : h->answer_until_ns + OVERDUE_NS);
+	hold_timer_set(h, has_own_limit ? TIME_NEVER : answer_deadline(h));
 }
 
 /* A free lock is taken even if no time is left to wait for it. */
@@ -182,7 +187,7 @@ static enum chubby_code grant_confirm(struct chubby_hold *h)
 		if (was_safe || token == 0)
 			return lost_at_once(h);
 		hold_timer_set(h, clock_now_ns() + BACKOFF_MIN_NS);
-		return clock_now_ns() < h->answer_until_ns ? CHUBBY_OK : master_missing(h);
+		return clock_now_ns() < answer_deadline(h) ? CHUBBY_OK : master_missing(h);
 	}
 	loss_watch(h);
 	h->fence_name = mem_strdup(chubby_lock_fence_name(h->lock));
@@ -192,7 +197,8 @@ static enum chubby_code grant_confirm(struct chubby_hold *h)
 	h->due_ns = TIME_NEVER;
 	h->lapses = lapses;
 	h->is_grant_news = true;
-	k->is_silent = h->client->has_warned = false;
+	k->silent_until_ns = 0;
+	h->client->has_warned = false;
 	return CHUBBY_OK;
 }
 
@@ -212,6 +218,9 @@ static enum chubby_code step_finish(struct chubby_hold *h)
 	enum chubby_code code;
 
 	h->call = NULL;
+	if (call->error == ERROR_OK || call->error == ERROR_BUSY ||
+	    call->error == ERROR_NOT_FOUND || call->error == ERROR_EXISTS)
+		h->client->answered_ns = clock_now_ns();
 	switch (h->step) {
 	case HOLD_STEP_LOCK:
 		code = chubby_open_locked_finish(call, &h->lock, &h->error);
@@ -235,7 +244,6 @@ static enum chubby_code step_finish(struct chubby_hold *h)
 		code = chubby_acquire_finish(call, &h->error);
 		if (code != CHUBBY_OK)
 			return code;
-		h->answer_until_ns = time_later(h->answer_until_ns, clock_now_ns() + CLIENT_TRY_NS);
 		return announce_start(h, HOLD_STEP_ANNOUNCE);
 	case HOLD_STEP_ANNOUNCE:
 		code = chubby_open_finish(call, &h->announced, NULL, &h->error);
@@ -253,8 +261,15 @@ static enum chubby_code step_finish(struct chubby_hold *h)
 	}
 }
 
-static bool is_transient(enum chubby_code code)
+static bool is_transient(const struct chubby_hold *h, enum chubby_code code)
 {
+	/* The cell also cancels a wait whose position in the queue was lost. */
+	if (code == CHUBBY_CANCELLED)
+		return !hold_is_cancelled(h);
+	/* A proxy without a backend looks like a server that requires TLS, and an expired
+	 * certificate may be renewed. */
+	if (code == CHUBBY_UNAUTHENTICATED)
+		return h->wait_until_ns == TIME_NEVER && atomic_load(&h->client->has_connected);
 	return code == CHUBBY_UNAVAILABLE || code == CHUBBY_SESSION_EXPIRED ||
 	       code == CHUBBY_OUTCOME_UNKNOWN || code == CHUBBY_HANDLE_STALE ||
 	       code == CHUBBY_LOCK_LOST;
@@ -267,15 +282,15 @@ static void attempt_failed(struct chubby_hold *h, enum chubby_code code)
 
 	hold_drop(h, NULL);
 	h->step = HOLD_STEP_ENDED;
-	if (!is_transient(code))
+	if (!is_transient(h, code))
 		return;
-	if (next_ns >= h->answer_until_ns) {
+	if (next_ns >= answer_deadline(h)) {
 		h->error.code = CHUBBY_UNAVAILABLE;
 		return;
 	}
 	/* With a wrong address, the program would otherwise hang without any explanation. */
-	if (code == CHUBBY_UNAVAILABLE && h->wait_until_ns == TIME_NEVER &&
-	    !h->client->has_warned) {
+	if ((code == CHUBBY_UNAVAILABLE || code == CHUBBY_UNAUTHENTICATED) &&
+	    h->wait_until_ns == TIME_NEVER && !h->client->has_warned) {
 		complain("libchubby", "%s (still trying)", h->error.message);
 		h->client->has_warned = true;
 	}
@@ -297,8 +312,10 @@ static enum chubby_code attempt_advance(struct chubby_hold *h)
 		return grant_confirm(h);
 	if (clock_now_ns() < h->due_ns)
 		return CHUBBY_OK;
-	if (h->step != HOLD_STEP_PAUSE)
-		return master_missing(h);
+	if (h->step != HOLD_STEP_PAUSE) {
+		hold_timer_set(h, answer_deadline(h));
+		return clock_now_ns() < h->due_ns ? CHUBBY_OK : master_missing(h);
+	}
 	code = hold_connect(h, &h->error);
 	return code == CHUBBY_OK ? lock_start(h) : code;
 }

@@ -157,7 +157,11 @@ void acquire_abandon(struct session *s, struct call *c, enum error e, const char
 void acquire_deadline(struct session *s, struct call *c)
 {
 	if (c->state == CALL_QUEUED && c->sent_count == 0) {
-		call_fail(s, c, ERROR_UNAVAILABLE, "no master could be reached in time");
+		/* Without a first session, a wrong address or certificate is the likely cause. */
+		call_fail(s, c, ERROR_UNAVAILABLE,
+			  !s->connected && s->trials.trouble[0] != '\0'
+				  ? s->trials.trouble
+				  : "no master could be reached in time");
 	} else if (c->state == CALL_WAITING) {
 		cancel_begin(s, c);
 		call_deadline_set(s, c, s->now_ns + SESSION_CANCEL_PATIENCE_NS);

@@ -267,6 +267,7 @@ cell_tests = [
   ['ports',            'builds nightly', 900, ''],
   ['releases',         'builds',  900, '', 'releases --release previous'],
   ['releases-252e475', 'builds nightly', 900, '', 'releases earlier --release 252e475'],
+  ['headers',          'builds',  300, ''],
   ['subproject',       'builds nightly', 300, ''],
 
   ['descriptions',     'unit',    120, '', '--list'],
@@ -461,3 +462,10 @@ foreach row : cell_tests
     timeout: row[2], priority: row[2], is_parallel: row[1] != 'alone',
     env: cell_env + (name.endswith('-long') ? {'CHUBBY_TEST_LONG': '1'} : {}), depends: needs)
 endforeach
+
+# packaging/headers_test.py compiles these programs itself. The linter needs their compiler flags.
+executable('hold_user_c', 'packaging/hold_user.c', dependencies: chubby_dep, build_by_default: false)
+if add_languages('cpp', required: false, native: false)
+  executable('hold_user_cc', 'packaging/hold_user.cc', dependencies: chubby_dep,
+    override_options: ['cpp_std=c++20'], build_by_default: false)
+endif

@@ -58,6 +58,26 @@ static void client_configure(const char *lease, const char *grace)
 	chubby_config_free(config);
 }
 
+static void unheard_loss(void)
+{
+	struct chubby_hold *h = take(client, PATH, WITH(.lock_delay_ms = CHUBBY_NO_LOCK_DELAY));
+
+	ask("stall");
+	ask("exits 0 revoke --yes " PATH);
+	WANT(chubby_hold_release(h, &error) != CHUBBY_OK);
+	chubby_hold_free(h);
+}
+
+static void own_lock(void)
+{
+	struct chubby_hold *h = take(client, PATH, NULL);
+
+	WANT_CODE(attempt(client, FOREVER, NULL), CHUBBY_ALREADY_HELD);
+	WANT_CODE(attempt(client, 100, NULL), CHUBBY_DEADLINE_EXCEEDED);
+	WANT(chubby_hold_is_held(h));
+	chubby_hold_free(h);
+}
+
 static void arguments(void)
 {
 	struct chubby_hold *h;
@@ -383,6 +403,8 @@ int main(int argc, char **argv)
 		{"expiry", expiry},
 		{"frozen_cell", frozen_cell},
 		{"election", election},
+		{"unheard_loss", unheard_loss},
+		{"own_lock", own_lock},
 		{"forked", forked},
 		{"write_only", write_only},
 	};

@@ -24,7 +24,7 @@ def end_sessions(c, pid):
         assert r.returncode == 0 or s["session"] not in [t["session"] for t in sessions(c, pid)], r
 
 
-def play(c, name, *arguments, **environment):
+def play(c, name, *arguments, stall=None, **environment):
     """Each line that the program prints names an action, or a condition to wait for."""
     def shows(text, *words):
         cells.wait_for(f"{text} in {words}", lambda: text in c.chubby(*words, check=False).stdout)
@@ -43,7 +43,7 @@ def play(c, name, *arguments, **environment):
     actions = {"shows": shows, "exits": exits, "sessions": has_sessions, "print": print,
                "idle": lambda: cells.wait_for("no holder, waiter or handle", is_idle),
                "end": lambda: end_sessions(c, p.pid), "kill": lambda: c.kill(1), "start": c.start,
-               "freeze": lambda: c.pause(1), "thaw": lambda: c.resume(1)}
+               "freeze": lambda: c.pause(1), "thaw": lambda: c.resume(1), "stall": stall}
     p = subprocess.Popen([program(name), *map(str, arguments)], env=dict(c.env, **environment),
                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     for line in p.stdout:

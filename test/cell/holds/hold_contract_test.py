@@ -3,6 +3,7 @@ import hold_cell
 from lib import cell as cells
 from lib import cases
 from lib.cases import case, long_case
+from lib.relay import Relay
 
 cases.side_by_side(4)
 
@@ -114,3 +115,17 @@ def write_only():
         for path, writers in ("/ls/local/a", "writers"), ("/ls/local", "operators"):
             c.chubby("acl", "set", path, "--read", "operators", "--write", writers)
         hold_cell.play(c, "hold_contract", "write_only", CHUBBY_TLS=c.certificate("writer"))
+
+
+@case
+def unheard_loss():
+    """a release does not report success if the notification of a revocation was dropped"""
+    c = cells.Cell(1, forwarded=True, addresses=lambda _: (f"127.0.0.1:{relay.port}", None))
+    with Relay(c.base + 1) as relay, c:
+        hold_cell.play(c, "hold_contract", "unheard_loss", stall=relay.forget)
+
+
+@case
+def own_lock():
+    """the only thread of a program does not wait forever for its own lock"""
+    check("own_lock")
