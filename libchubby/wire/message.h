@@ -42,6 +42,8 @@
 /* The command with which a gateway creates its session. The status page looks for it. */
 #define WIRE_GATEWAY_COMMAND "chubbyd gateway"
 #define WIRE_LIST_MAX 4096 /* locks, sessions, or one lock's parties in a reply */
+#define WIRE_CURSOR_MAX_BYTES 2048
+#define WIRE_INSPECTION_VERSION 1 /* see ListLocksReply */
 #define WIRE_OWNER_MAX_BYTES 256
 #define WIRE_LITTER_MAX 16 /* paths in an OfferReply */
 #define WIRE_CONTENDERS_MARK_BYTES 16
@@ -554,6 +556,10 @@ struct request {
 			bool by_path;
 			struct bytes after_path;
 			bool awaited;
+			bool summary;
+			struct session_id session; /* 0: any */
+			int64_t since_unix_ms;
+			struct bytes cursor;
 		} list_locks;
 		struct {
 			struct bytes path;
@@ -562,6 +568,8 @@ struct request {
 			uint64_t before;
 			int64_t since_unix_ms;
 			int64_t until_unix_ms; /* 0: any */
+			bool recursive, slots, abnormal;
+			struct bytes cursor;
 		} history;
 		struct {
 			bool has_holds;
@@ -582,6 +590,7 @@ struct request {
 		struct {
 			uint64_t after;
 			uint32_t limit;
+			struct session_id session; /* 0: all */
 		} list_sessions;
 		struct {
 			struct session_id session;
@@ -733,6 +742,8 @@ struct wire_lock_party {
 	uint32_t within_count;
 	const uint64_t *within;
 	int64_t claim_left_ns;
+	int64_t overdue_ns, expires_in_ns, lock_delay_ns;
+	struct bytes awaited_path;
 };
 
 enum wire_hold_end {
@@ -757,10 +768,30 @@ struct wire_hold {
 	enum wire_hold_end end;
 	uint32_t waiter_count;
 	int64_t longest_wait_ms;
+	struct bytes path;
+};
+
+enum wire_lock_kind {
+	WIRE_KIND_LOCK,
+	WIRE_KIND_KEYS,
+	WIRE_KIND_SEMAPHORE,
+	WIRE_KIND_QUEUE,
+	WIRE_KIND_SHARDS,
+	WIRE_KIND_UNKNOWN = 255, /* never sent: stands for a kind of a newer server */
+};
+
+struct wire_lock_summary {
+	struct bytes path;
+	enum wire_lock_kind kind;
+	uint32_t locks, holders, waiters;
+	int64_t longest_wait_ms;
+	uint64_t holds;
+	int64_t held_ms, longest_hold_ms;
 };
 
 struct wire_lock_status {
 	struct bytes path;
+	enum wire_lock_kind kind;
 	enum wire_lock_mode mode;
 	uint64_t instance;
 	uint64_t lock_generation;
@@ -790,6 +821,8 @@ struct wire_session_status {
 	int64_t cache_left_ns;
 	uint64_t cache_hits, cache_misses;
 	bool guest, claim;
+	uint32_t held_count, awaited_count;
+	int64_t overdue_ns;
 };
 
 struct wire_offer {
@@ -961,6 +994,12 @@ struct reply {
 			uint64_t next;
 			int64_t now_unix_ms;
 			struct bytes next_path;
+			uint32_t inspection_version;
+			int64_t master_since_unix_ms;
+			uint32_t summary_count;
+			const struct wire_lock_summary *summaries;
+			struct bytes next_cursor;
+			int64_t complete_after_unix_ms;
 		} list_locks;
 		struct {
 			uint32_t count;
@@ -971,6 +1010,9 @@ struct reply {
 			struct wire_history_limits limits;
 			uint64_t total_holds, total_bytes;
 			int64_t now_unix_ms;
+			uint32_t inspection_version;
+			int64_t master_since_unix_ms;
+			struct bytes next_cursor;
 		} history; /* with revision */
 		struct {
 			struct wire_prune_batch batch;
@@ -994,6 +1036,8 @@ struct reply {
 			const struct wire_session_status *sessions;
 			uint64_t next;
 			int64_t now_unix_ms;
+			uint32_t inspection_version;
+			int64_t master_since_unix_ms;
 		} list_sessions;
 		struct {
 			uint32_t revoked;

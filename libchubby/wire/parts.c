@@ -231,6 +231,10 @@ static const struct field lock_party_rows[] = {
 	U64S(LockParty, within_session_ids, wire_lock_party, within, within_count, WIRE_WITHIN_MAX),
 	BOOL(LockParty, claim, wire_lock_party, claim),
 	MS_DOWN(LockParty, claim_left_ms, wire_lock_party, claim_left_ns),
+	MS_UP(LockParty, overdue_ms, wire_lock_party, overdue_ns),
+	MS_UP(LockParty, expires_in_ms, wire_lock_party, expires_in_ns),
+	MS_UP(LockParty, lock_delay_ms, wire_lock_party, lock_delay_ns),
+	TEXT(LockParty, awaited_path, wire_lock_party, awaited_path, WIRE_PATH_MAX_BYTES),
 };
 const struct fields wire_lock_party = FIELDS(lock_party_rows);
 
@@ -242,6 +246,7 @@ static const struct field hold_rows[] = {
 	ENUM_OR(HistoryEntry, end, wire_hold, end, WIRE_HOLD_DIED, WIRE_HOLD_UNKNOWN),
 	U32(HistoryEntry, waiter_count, wire_hold, waiter_count),
 	I64(HistoryEntry, longest_wait_ms, wire_hold, longest_wait_ms),
+	TEXT(HistoryEntry, path, wire_hold, path, WIRE_PATH_MAX_BYTES),
 };
 const struct fields wire_hold = FIELDS(hold_rows);
 
@@ -280,9 +285,23 @@ static const struct field lock_status_rows[] = {
 	MS_UP(LockStatus, lock_delay_ms, wire_lock_status, lock_delay_ns),
 	MS_UP(LockStatus, lock_delay_left_ms, wire_lock_status, lock_delay_left_ns),
 	BYTES(LockStatus, next_parties, wire_lock_status, next_parties, WIRE_CONTENDERS_MARK_BYTES),
+	ENUM_OR(LockStatus, kind, wire_lock_status, kind, WIRE_KIND_SHARDS, WIRE_KIND_UNKNOWN),
 	MS_UP(LockStatus, restore_wait_ms, wire_lock_status, restore_wait_ns),
 };
 const struct fields wire_lock_status = FIELDS(lock_status_rows);
+
+static const struct field lock_summary_rows[] = {
+	TEXT(LockSummary, path, wire_lock_summary, path, WIRE_PATH_MAX_BYTES),
+	ENUM_OR(LockSummary, kind, wire_lock_summary, kind, WIRE_KIND_SHARDS, WIRE_KIND_UNKNOWN),
+	U32(LockSummary, locks, wire_lock_summary, locks),
+	U32(LockSummary, holders, wire_lock_summary, holders),
+	U32(LockSummary, waiters, wire_lock_summary, waiters),
+	I64(LockSummary, longest_wait_ms, wire_lock_summary, longest_wait_ms),
+	U64(LockSummary, holds, wire_lock_summary, holds),
+	I64(LockSummary, held_ms, wire_lock_summary, held_ms),
+	I64(LockSummary, longest_hold_ms, wire_lock_summary, longest_hold_ms),
+};
+const struct fields wire_lock_summary = FIELDS(lock_summary_rows);
 
 static const struct field session_status_rows[] = {
 	U64(SessionStatus, session_id, wire_session_status, session),
@@ -301,6 +320,9 @@ static const struct field session_status_rows[] = {
 	U64(SessionStatus, cache_misses, wire_session_status, cache_misses),
 	BOOL(SessionStatus, guest, wire_session_status, guest),
 	BOOL(SessionStatus, claim, wire_session_status, claim),
+	U32(SessionStatus, held_count, wire_session_status, held_count),
+	U32(SessionStatus, awaited_count, wire_session_status, awaited_count),
+	MS_UP(SessionStatus, overdue_ms, wire_session_status, overdue_ns),
 };
 const struct fields wire_session_status = FIELDS(session_status_rows);
 

@@ -276,6 +276,12 @@ static const struct field list_locks_rows[] = {
 	REVISION(ListLocksReply),
 	I64(ListLocksReply, now_unix_ms, reply, list_locks.now_unix_ms),
 	TEXT(ListLocksReply, next_path, reply, list_locks.next_path, WIRE_PATH_MAX_BYTES),
+	U32(ListLocksReply, inspection_version, reply, list_locks.inspection_version),
+	I64(ListLocksReply, master_since_unix_ms, reply, list_locks.master_since_unix_ms),
+	MESSAGES(ListLocksReply, summaries, reply, list_locks.summaries, list_locks.summary_count,
+		 &wire_lock_summary, WIRE_LIST_MAX),
+	BYTES(ListLocksReply, next_cursor, reply, list_locks.next_cursor, WIRE_CURSOR_MAX_BYTES),
+	I64(ListLocksReply, complete_after_unix_ms, reply, list_locks.complete_after_unix_ms),
 };
 
 static const struct field history_rows[] = {
@@ -289,6 +295,9 @@ static const struct field history_rows[] = {
 	U64(HistoryReply, total_bytes, reply, history.total_bytes),
 	REVISION(HistoryReply),
 	I64(HistoryReply, now_unix_ms, reply, history.now_unix_ms),
+	U32(HistoryReply, inspection_version, reply, history.inspection_version),
+	I64(HistoryReply, master_since_unix_ms, reply, history.master_since_unix_ms),
+	BYTES(HistoryReply, next_cursor, reply, history.next_cursor, WIRE_CURSOR_MAX_BYTES),
 };
 
 static const struct field set_history_limits_rows[] = {
@@ -335,6 +344,8 @@ static const struct field list_sessions_rows[] = {
 		 &wire_session_status, WIRE_LIST_MAX),
 	U64(ListSessionsReply, next, reply, list_sessions.next),
 	I64(ListSessionsReply, now_unix_ms, reply, list_sessions.now_unix_ms),
+	U32(ListSessionsReply, inspection_version, reply, list_sessions.inspection_version),
+	I64(ListSessionsReply, master_since_unix_ms, reply, list_sessions.master_since_unix_ms),
 };
 
 static const struct field unused_node_rows[] = {

@@ -341,6 +341,10 @@ static const struct field list_locks_rows[] = {
 	BOOL(ListLocksRequest, by_path, request, list_locks.by_path),
 	TEXT(ListLocksRequest, after_path, request, list_locks.after_path, WIRE_PATH_MAX_BYTES),
 	BOOL(ListLocksRequest, awaited, request, list_locks.awaited),
+	U64(ListLocksRequest, session_id, request, list_locks.session),
+	BOOL(ListLocksRequest, summary, request, list_locks.summary),
+	I64(ListLocksRequest, since_unix_ms, request, list_locks.since_unix_ms),
+	BYTES(ListLocksRequest, cursor, request, list_locks.cursor, WIRE_CURSOR_MAX_BYTES),
 };
 
 static const struct field history_rows[] = {
@@ -351,6 +355,10 @@ static const struct field history_rows[] = {
 	U64(HistoryRequest, before, request, history.before),
 	I64(HistoryRequest, since_unix_ms, request, history.since_unix_ms),
 	I64(HistoryRequest, until_unix_ms, request, history.until_unix_ms),
+	BOOL(HistoryRequest, recursive, request, history.recursive),
+	BOOL(HistoryRequest, slots, request, history.slots),
+	BOOL(HistoryRequest, abnormal, request, history.abnormal),
+	BYTES(HistoryRequest, cursor, request, history.cursor, WIRE_CURSOR_MAX_BYTES),
 };
 
 static const struct field set_history_limits_rows[] = {
@@ -385,6 +393,7 @@ static const struct field list_sessions_rows[] = {
 	CELL(ListSessionsRequest),
 	U64(ListSessionsRequest, after, request, list_sessions.after),
 	U32(ListSessionsRequest, limit, request, list_sessions.limit),
+	U64(ListSessionsRequest, session_id, request, list_sessions.session),
 };
 
 static const struct field end_session_of_rows[] = {

@@ -41,7 +41,7 @@ extern const struct fields wire_znode;
 extern const struct fields wire_znode_op;
 extern const struct fields wire_look_item;
 extern const struct fields wire_replica_status;
-extern const struct fields wire_lock_party;
+extern const struct fields wire_lock_party, wire_lock_summary;
 extern const struct fields wire_hold;
 extern const struct fields wire_history_limits, wire_unused_node, wire_znode_root;
 extern const struct fields wire_contender;
