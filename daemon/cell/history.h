@@ -6,7 +6,8 @@
  *   history_shares.c which page is removed when the history is too large
  *   history_crowds.c which paths are one-off names
  *   history_holds.c  the bytes of a hold in a page
- *   history_find.c   answers questions
+ *   history_find.c   answers questions about one path
+ *   history_search.c searches many paths
  *
  * A page is one row, with up to HISTORY_PAGE_HOLDS_MAX holds of one path. A row for each hold would
  * cost a busy lock two statements of SQLite for each release. Only the last page of a path grows,
@@ -112,6 +113,9 @@ struct path_history *path_history_find(const struct cell *c, struct bytes path);
 struct page_entry *page_find(const struct cell *c, uint64_t first);
 /* Returns the first page at or above `first`. */
 struct page_entry *page_from(const struct cell *c, uint64_t first);
+/* These return the nearest page below `first`, and the nearest path above `path`. */
+struct page_entry *page_before(const struct cell *c, uint64_t first);
+struct path_history *path_history_after(const struct cell *c, struct bytes path);
 /* Adds the hold to the last page of the path, or begins a page for it. Returns the path's pages. */
 struct path_history *pages_append(struct cell *c, struct bytes path, uint64_t acl_hash,
 				  const struct past_hold *hold);

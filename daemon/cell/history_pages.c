@@ -73,6 +73,25 @@ struct page_entry *page_from(const struct cell *c, uint64_t first)
 	return RB_NFIND(page_tree, &c->history->pages, &key);
 }
 
+struct page_entry *page_before(const struct cell *c, uint64_t first)
+{
+	struct page_entry *p = page_from(c, first);
+
+	return p != NULL ? RB_PREV(page_tree, &c->history->pages, p)
+			 : RB_MAX(page_tree, &c->history->pages);
+}
+
+struct path_history *path_history_after(const struct cell *c, struct bytes path)
+{
+	struct path_history key, *of;
+
+	key.path = path;
+	of = RB_NFIND(path_tree, &c->history->paths, &key);
+	return of != NULL && bytes_equal(of->path, path)
+		       ? RB_NEXT(path_tree, &c->history->paths, of)
+		       : of;
+}
+
 struct page_entry *page_find(const struct cell *c, uint64_t first)
 {
 	struct page_entry *p = page_from(c, first);
