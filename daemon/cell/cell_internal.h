@@ -118,10 +118,11 @@ struct session_entry {
 	uint32_t lock_capacity;
 	uint32_t keeper_count; /* of its handles on ephemeral nodes */
 	bool drops_locks;      /* session.locks is brought up to date afterwards: drop_locks() */
+	bool is_gone;          /* it is in no index, and is freed with its last inner session */
 	/* The session around it, so that a search needs no lookup for it; may be NULL. */
 	struct session_entry *outer;
-	uint32_t inner_count; /* sessions whose `outer` it is */
-	bool is_gone;         /* it is in no index, and is freed with the last of these */
+	/* The list of the sessions whose `outer` it is, and its own links in such a list. */
+	struct session_entry *inner, *prev_inner, *next_inner;
 	/* The search with this number has found that the session waits for `next`. */
 	struct {
 		uint64_t search;

@@ -16,13 +16,14 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 void session_link_outer(struct cell *c, struct session_entry *s)
 {
 	s->outer = s->session.within.n != 0 ? session_find(c, s->session.within) : NULL;
 	if (s->outer == NULL)
 		return;
-	s->outer->inner_count++;
+	DL_APPEND2(s->outer->inner, s, prev_inner, next_inner);
 	c->index->inner_sessions++;
 }
 
@@ -37,7 +38,9 @@ struct session_entry *session_entry_new(bool is_guest)
 
 void session_entry_free(struct session_entry *s)
 {
-	if (s->outer != NULL && --s->outer->inner_count == 0 && s->outer->is_gone)
+	if (s->outer != NULL)
+		DL_DELETE2(s->outer->inner, s, prev_inner, next_inner);
+	if (s->outer != NULL && s->outer->inner == NULL && s->outer->is_gone)
 		free(s->outer);
 	owned_free(&s->session.principal);
 	owned_free(&s->session.host);
@@ -47,7 +50,7 @@ void session_entry_free(struct session_entry *s)
 	free(s->session.results);
 	free(s->session.locks);
 	s->is_gone = true;
-	if (s->inner_count == 0)
+	if (s->inner == NULL)
 		free(s);
 }
 

@@ -176,6 +176,7 @@ unit_tests = {
     'access_guess': [master_dep],
     'hold_late': [master_dep, session_dep],
     'master': [master_dep],
+    'master_activity': [master_dep],
     'master_admin': [master_dep],
     'master_batches': [master_dep],
     'master_calls': [master_dep],

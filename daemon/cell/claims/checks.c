@@ -39,7 +39,7 @@ static const char *check_claim(const struct cell *c, const struct session_entry 
 	if (s->lock_count != 1 || (h == NULL && w == NULL))
 		return "K1: a claim does not have exactly one hold or wait";
 	if ((h != NULL ? h->lock_delay_ns : w->lock_delay_ns) != 0 || entry->keeper_count != 0 ||
-	    entry->inner_count != 0 || has_fields_of_other_sessions(s) ||
+	    entry->inner != NULL || has_fields_of_other_sessions(s) ||
 	    node_find_also_deleted(c, claim->instance)->node.znode != NULL)
 		return "K1: a claim has a property of another kind of session";
 	if (claim->collected && h == NULL)

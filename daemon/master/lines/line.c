@@ -1,6 +1,8 @@
 /* Creates and ends lines, and keeps their waiters in order. offers.c serves them. */
 #include "master/lines/line.h"
 
+#include "master/lines/by_session.h"
+
 /* No client has waited for longer. The limit keeps the arithmetic in range. */
 #define WAITED_MAX_NS (INT64_C(1) << 60)
 
@@ -79,6 +81,7 @@ void lines_stop(struct master *m)
 {
 	/* There can be too many waiters to visit now. Each one is freed with its call. */
 	HASH_CLEAR(hh, m->lines.by_key);
+	RB_INIT(&m->lines.by_session);
 	m->lines.waiter_count = 0;
 	for (int kind = 0; kind < LINE_KINDS; kind++) {
 		while (m->lines.by_path[kind] != NULL)
@@ -123,6 +126,7 @@ void line_join(struct master *m, const struct inbound *in, struct open_call *c)
 	w->principal = text_store(&texts, r->principal);
 	w->owner = text_store(&texts, r->offer.owner);
 	c->line_waiter = w;
+	line_index_add(&m->lines, w);
 	m->lines.waiter_count++;
 	if (w->key.id != 0)
 		HASH_ADD(hh, m->lines.by_key, key, sizeof(w->key), w);
@@ -143,6 +147,7 @@ void line_call_remove(struct master *m, struct open_call *c)
 	timers_cancel(w->is_try ? &w->line->tries : &w->line->waiters, &w->place);
 	if (w->key.id != 0)
 		HASH_DEL(m->lines.by_key, w);
+	line_index_remove(&m->lines, w);
 	m->lines.waiter_count--;
 	c->line_waiter = NULL;
 	free(w);

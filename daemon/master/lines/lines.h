@@ -21,6 +21,8 @@
 #include "cell/cell.h"
 #include "master/calls/calls.h"
 
+#include <bsd/sys/tree.h>
+
 #define LINE_GATHER_NS (300 * NS_PER_MS)
 /* A waiter asks again after this time, which keeps its session from becoming idle. */
 #define LINE_HOLD_MAX_NS (30 * NS_PER_S)
@@ -33,6 +35,8 @@ enum line_kind { LINE_OF_SLOTS, LINE_OF_JOBS, LINE_KINDS };
 struct line;
 struct job_index;
 
+RB_HEAD(line_waiter_tree, line_waiter);
+
 struct line_waiter {
 	struct line_waiter_key {
 		uint64_t session, id;
@@ -43,12 +47,14 @@ struct line_waiter {
 	int64_t offer_ns;
 	bool is_try;
 	struct bytes principal, owner; /* they are stored behind this struct */
+	RB_ENTRY(line_waiter) by_session;
 	UT_hash_handle hh;
 };
 
 struct lines {
 	struct line *by_path[LINE_KINDS]; /* owned */
 	struct line_waiter *by_key;       /* those with an id */
+	struct line_waiter_tree by_session;
 	uint32_t waiter_count;
 	struct timers timers;      /* of lines and offers, on the session clock */
 	struct line *due;          /* a list of those that may be able to make an offer */

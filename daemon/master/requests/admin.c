@@ -1,5 +1,6 @@
 /* Requests of operators: list locks and sessions, end a session, ask for rights. */
-#include "master/master_internal.h"
+#include "master/requests/activity.h"
+#include "master/requests/since.h"
 #include "wire/handle.h"
 #include "wire/path.h"
 
@@ -11,8 +12,16 @@
 #define LIST_MAX_BYTES ((size_t)512 << 10)
 #define WAITERS_SHOWN 64
 
-/* Describes a lock without its parties. */
-static struct wire_lock_status lock_head(struct master *m, const struct node *n)
+void lock_list_reply(struct master *m, const struct inbound *in, struct reply *out)
+{
+	out->list_locks.now_unix_ms = in->at->wall_unix_ms;
+	out->list_locks.inspection_version = WIRE_INSPECTION_VERSION;
+	out->list_locks.master_since_unix_ms = master_since_unix_ms(m, in->at);
+	out->revision = cell_meta(m->cell)->revision.n;
+	reply_with(m, in->call, true, out);
+}
+
+struct wire_lock_status lock_head(struct master *m, const struct node *n)
 {
 	return (struct wire_lock_status){
 		.path = output_path(m, output_alias(m, n->path, n->instance)),
@@ -26,8 +35,8 @@ static struct wire_lock_status lock_head(struct master *m, const struct node *n)
 	};
 }
 
-static void lock_status(struct master *m, const struct node *n, struct wire_lock_status *out,
-			size_t *bytes)
+static void lock_status(struct master *m, const struct viewer *v, const struct node *n,
+			struct wire_lock_status *out, size_t *bytes)
 {
 	const struct lock *lock = n->lock;
 	uint32_t shown = lock->waiter_count < WAITERS_SHOWN ? lock->waiter_count : WAITERS_SHOWN;
@@ -38,6 +47,8 @@ static void lock_status(struct master *m, const struct node *n, struct wire_lock
 		struct wire_lock_party *p = &parties[i];
 
 		*p = lock_party_at(m, lock, i < held ? i : lock->holder_count + (i - held));
+		if (i < held)
+			holder_add_lease(m, v, n, p);
 		*bytes += 64 + 10ul * p->within_count + p->principal.size + p->host.size +
 			  p->command.size + p->owner.size;
 	}
@@ -50,7 +61,8 @@ static void lock_status(struct master *m, const struct node *n, struct wire_lock
 }
 
 /* Answers with one page of one lock; a node that was never locked is in no list. */
-static void list_one_lock(struct master *m, struct inbound *in, const struct node *n)
+static void list_one_lock(struct master *m, struct inbound *in, struct viewer *v,
+			  const struct node *n)
 {
 	struct reply out = {.kind = MESSAGE_LIST_LOCKS};
 	struct wire_lock_status *status = output_alloc(m, sizeof(*status));
@@ -59,6 +71,10 @@ static void list_one_lock(struct master *m, struct inbound *in, const struct nod
 	if (n != NULL && n->lock != NULL) {
 		if (!contenders_page(m, in, n->lock, in->r->list_locks.after_parties, &page))
 			return;
+		for (uint32_t i = 0; i < page.holder_count; i++) {
+			holder_add_lease(m, v, n, &page.parties[i]);
+			holder_add_awaited(m, v, n, &page.parties[i]);
+		}
 		*status = lock_head(m, n);
 		status->holder_count = page.holder_count;
 		status->holders = page.parties;
@@ -68,13 +84,10 @@ static void list_one_lock(struct master *m, struct inbound *in, const struct nod
 		out.list_locks.count = 1;
 		out.list_locks.locks = status;
 	}
-	out.list_locks.now_unix_ms = in->at->wall_unix_ms;
-	out.revision = cell_meta(m->cell)->revision.n;
-	reply_with(m, in->call, true, &out);
+	lock_list_reply(m, in, &out);
 }
 
-/* Returns true for the node at `inner` and for all nodes below it. */
-static bool is_at_or_below(struct bytes path, struct bytes inner)
+bool lock_list_covers(struct bytes path, struct bytes inner)
 {
 	if (inner.size <= 1)
 		return true;
@@ -86,8 +99,7 @@ static bool is_at_or_below(struct bytes path, struct bytes inner)
 /* One page of a list of locks. */
 struct listing {
 	struct bytes inner; /* the locks at or below this path */
-	struct read_check check;
-	bool sees_all;
+	struct viewer viewer;
 	uint32_t limit, count, looked;
 	size_t bytes;
 	struct wire_lock_status *locks;
@@ -100,8 +112,8 @@ static bool listing_has_room(struct listing *l)
 
 static void listing_add(struct master *m, struct listing *l, const struct node *n)
 {
-	if (l->sees_all || may_see_lock(m, &l->check, n))
-		lock_status(m, n, &l->locks[l->count++], &l->bytes);
+	if (viewer_sees_lock(m, &l->viewer, n))
+		lock_status(m, &l->viewer, n, &l->locks[l->count++], &l->bytes);
 }
 
 /* Walks through all locks that were ever taken. Returns where the next page begins. */
@@ -115,7 +127,7 @@ static uint64_t list_by_instance(struct master *m, const struct request *r, stru
 	     n = cell_locked_after(m->cell, last)) {
 		last = n->instance;
 		if ((lock_is_in_use(n->lock) || r->list_locks.all) &&
-		    is_at_or_below(n->path, l->inner))
+		    lock_list_covers(n->path, l->inner))
 			listing_add(m, l, n);
 	}
 	return n != NULL ? last : 0;
@@ -140,7 +152,7 @@ static const struct node *used_after(const struct master *m, const struct listin
 	memcpy(text, l->inner.data, l->inner.size);
 	text[l->inner.size] = '/';
 	n = cell_used_lock_after(m->cell, bytes_compare(after, below) < 0 ? below : after, awaited);
-	return n != NULL && is_at_or_below(n->path, l->inner) ? n : NULL;
+	return n != NULL && lock_list_covers(n->path, l->inner) ? n : NULL;
 }
 
 /* Returns where the next page begins. That is the path of a lock that the caller sees, so only the
@@ -180,12 +192,12 @@ static bool list_sorted(struct master *m, struct listing *l, uint64_t after, uin
 		if (++looked > LIST_LOOKED_MAX || rights_work(m) >= work_until)
 			return false;
 		/* The end of a page must not tell whether a hidden lock is in use. */
-		if (n->instance > after && (l->sees_all || may_see_lock(m, &l->check, n)))
+		if (n->instance > after && viewer_sees_lock(m, &l->viewer, n))
 			found[count++] = n;
 	}
 	qsort(found, count, sizeof(const struct node *), by_instance);
 	for (; i < count && listing_has_room(l); i++)
-		lock_status(m, found[i], &l->locks[l->count++], &l->bytes);
+		lock_status(m, &l->viewer, found[i], &l->locks[l->count++], &l->bytes);
 	*ret_next = i < count ? found[i - 1]->instance : 0;
 	return true;
 }
@@ -195,8 +207,7 @@ void list_locks_request(struct master *m, struct inbound *in)
 	const struct request *r = in->r;
 	struct reply out = {.kind = MESSAGE_LIST_LOCKS};
 	struct listing l = {
-		.check = {.principal = r->principal},
-		.sees_all = may_look(m, r->principal),
+		.viewer = viewer_of(m, r->principal),
 		.limit = r->list_locks.limit,
 	};
 	struct bytes after = BYTES_NONE;
@@ -208,13 +219,18 @@ void list_locks_request(struct master *m, struct inbound *in)
 		return;
 	if (r->list_locks.path.size > 0 && !path_resolve_shown(m, in, r->list_locks.path, &l.inner))
 		return;
-	if (!l.sees_all && !path_allowed(m, r->principal, l.inner, HANDLE_READ, &why) &&
+	if (!l.viewer.sees_all && !path_allowed(m, r->principal, l.inner, HANDLE_READ, &why) &&
 	    !path_allowed(m, r->principal, l.inner, HANDLE_WRITE, NULL)) {
 		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
 		return;
 	}
 	if (r->list_locks.one) {
-		list_one_lock(m, in, l.inner.size > 0 ? cell_node_at(m->cell, l.inner) : NULL);
+		list_one_lock(m, in, &l.viewer,
+			      l.inner.size > 0 ? cell_node_at(m->cell, l.inner) : NULL);
+		return;
+	}
+	if (r->list_locks.session.n != 0) {
+		list_session_locks(m, in, l.inner);
 		return;
 	}
 	if (l.limit == 0 || l.limit > LIST_LIMIT)
@@ -223,15 +239,13 @@ void list_locks_request(struct master *m, struct inbound *in)
 	/* The index has aliases, which need not begin with the long path of an ancestor. */
 	has_index = !r->list_locks.all &&
 		    (l.inner.size <= CELL_NAME_MAX_BYTES || cell_znode_count(m->cell) == 0);
-	if (r->list_locks.by_path && has_index && l.sees_all)
+	if (r->list_locks.by_path && has_index && l.viewer.sees_all)
 		out.list_locks.next_path = list_by_path(m, &l, after, r->list_locks.awaited);
 	else if (!has_index || !list_sorted(m, &l, r->list_locks.after, &out.list_locks.next))
 		out.list_locks.next = list_by_instance(m, r, &l);
 	out.list_locks.count = l.count;
 	out.list_locks.locks = l.locks;
-	out.list_locks.now_unix_ms = in->at->wall_unix_ms;
-	out.revision = cell_meta(m->cell)->revision.n;
-	reply_with(m, in->call, true, &out);
+	lock_list_reply(m, in, &out);
 }
 
 static const struct session *session_or_claim_after(const struct cell *c, struct session_id after)
@@ -263,6 +277,7 @@ static struct wire_session_status session_status(struct master *m, const struct 
 	CHECK(l != NULL);
 	status.lease_ns = l->granted_ns;
 	status.left_ns = time_later(lease_ends_at(l) - m->session_now_ns, 0);
+	status.overdue_ns = lease_overdue_ns(m, l);
 	status.handle_count = l->open_handles;
 	status.cached_count = cache_copy_count(&m->cache, l);
 	status.cache_left_ns = time_later(l->cache.until_ns - at->now_ns, 0);
@@ -275,7 +290,8 @@ static struct wire_session_status session_status(struct master *m, const struct 
 void list_sessions_request(struct master *m, struct inbound *in)
 {
 	struct reply out = {.kind = MESSAGE_LIST_SESSIONS};
-	uint32_t limit = in->r->list_sessions.limit, count = 0;
+	uint32_t limit = in->r->list_sessions.limit, count = 0, steps = 0;
+	const struct session_id only = in->r->list_sessions.session;
 	struct wire_session_status *list;
 	const struct session *s;
 
@@ -285,16 +301,23 @@ void list_sessions_request(struct master *m, struct inbound *in)
 	if (limit == 0 || limit > LIST_LIMIT)
 		limit = LIST_LIMIT;
 	list = output_alloc(m, limit * sizeof(*list));
-	s = session_or_claim_after(m->cell, (struct session_id){in->r->list_sessions.after});
-	while (s != NULL && count < limit) {
+	if (only.n != 0)
+		s = cell_session(m->cell, only);
+	else
+		s = session_or_claim_after(m->cell,
+					   (struct session_id){in->r->list_sessions.after});
+	while (s != NULL && count < limit && steps < ACTIVITY_STEPS_MAX) {
 		out.list_sessions.next = s->id.n;
-		list[count++] = session_status(m, in->at, s);
-		s = session_or_claim_after(m->cell, s->id);
+		list[count] = session_status(m, in->at, s);
+		steps += session_count_locks(m, &list[count++]);
+		s = only.n != 0 ? NULL : session_or_claim_after(m->cell, s->id);
 	}
 	if (s == NULL)
 		out.list_sessions.next = 0;
 	out.list_sessions.count = count;
 	out.list_sessions.sessions = list;
+	out.list_sessions.inspection_version = WIRE_INSPECTION_VERSION;
+	out.list_sessions.master_since_unix_ms = master_since_unix_ms(m, in->at);
 	out.list_sessions.now_unix_ms = in->at->wall_unix_ms;
 	reply_with(m, in->call, true, &out);
 }

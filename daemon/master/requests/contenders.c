@@ -3,7 +3,7 @@
  * then the queue. A page ends with a mark that names its last party. The next page begins behind
  * that place, also if the party has left by then.
  */
-#include "master/master_internal.h"
+#include "master/requests/activity.h"
 #include "wire/handle.h"
 
 #include <endian.h>
@@ -173,6 +173,17 @@ static bool node_by_path(struct master *m, struct inbound *in)
 	return true;
 }
 
+struct wire_lock_party line_party(struct master *m, const struct moment *at,
+				  const struct line_waiter *w)
+{
+	struct wire_lock_party p = party_of(m, w->call->session, (struct handle_id){0},
+					    LOCK_EXCLUSIVE);
+
+	p.owner = output_copy(m, w->owner);
+	p.since_unix_ms = line_waiter_since_unix_ms(m, at, w);
+	return p;
+}
+
 /* The last page of a directory also has the first waiters for its slots or jobs. */
 static void line_waiters_add(struct master *m, const struct inbound *in,
 			     struct contenders_page *page)
@@ -186,15 +197,8 @@ static void line_waiters_add(struct master *m, const struct inbound *in,
 	parties = output_alloc(m, (page->count + count) * sizeof(*parties));
 	page->parties = memcpy(parties, page->parties, page->count * sizeof(*parties));
 	for (uint32_t i = 0; i < count; i++) {
-		const struct session_id session = {waiters[i]->key.session};
-		struct wire_lock_party *p = &parties[page->count];
-
-		if (cell_session(m->cell, session) == NULL)
-			continue;
-		*p = party_of(m, session, (struct handle_id){0}, LOCK_EXCLUSIVE);
-		p->owner = output_copy(m, waiters[i]->owner);
-		p->since_unix_ms = line_waiter_since_unix_ms(m, in->at, waiters[i]);
-		page->count++;
+		if (cell_session(m->cell, waiters[i]->call->session) != NULL)
+			parties[page->count++] = line_party(m, in->at, waiters[i]);
 	}
 }
 

@@ -81,7 +81,7 @@ const char *explain_deadlock(struct master *m, const struct open_call *c, enum e
 /* ---- contenders.c */
 struct contenders_page {
 	uint32_t count, holder_count; /* the holders come first */
-	const struct wire_lock_party *parties;
+	struct wire_lock_party *parties;
 	struct bytes next; /* mark of the last one; empty: there are no more */
 };
 /* Describes a holder, or behind the holders a waiter. */
