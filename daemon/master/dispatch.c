@@ -19,12 +19,12 @@ static bool session_resolve(struct master *m, struct inbound *in)
 	}
 	if (in->lease->is_guest) {
 		reply_error(m, in->call, r->kind, ERROR_SESSION_EXPIRED,
-			    "the session is the guest of a gateway: make one of your own");
+			    "the session is the guest of a gateway: create your own session");
 		return false;
 	}
 	if (!session_is_callers(m, r->session, r->principal)) {
 		reply_error(m, in->call, r->kind, ERROR_SESSION_EXPIRED,
-			    "the session belongs to another principal: make one of your own");
+			    "the session belongs to another principal: create your own session");
 		return false;
 	}
 	/* A client that has closed its session may come back to wait until its locks are free. */
@@ -38,7 +38,7 @@ static bool session_resolve(struct master *m, struct inbound *in)
 	if (stream_is_left(&m->streams, in->stream, r->session)) {
 		reply_error(m, in->call, r->kind,
 			    r->kind == MESSAGE_KEEP_ALIVE ? ERROR_CANCELLED : ERROR_UNAVAILABLE,
-			    "this session has another stream since");
+			    "this session has moved to another stream");
 		return false;
 	}
 	/* The session would get a handle or a lock, and lose it at once. A new session costs it

@@ -65,7 +65,7 @@ static bool may_create(struct master *m, struct inbound *in)
 	}
 	if (cell_guest_count(m->cell) >= m->config.limits.guests) {
 		reply_error(m, in->call, r->kind, ERROR_RESOURCE_EXHAUSTED,
-			    "the cell has as many guests as it allows");
+			    "the cell has reached its limit of ZooKeeper sessions");
 		return false;
 	}
 	/* If the answer had to wait, the request would come again, and make a second guest. */

@@ -358,7 +358,7 @@ static bool is_principal(const struct master *m, struct bytes name, struct acces
 
 	if (name.size == 0 || memchr(name.data, ':', name.size) != NULL)
 		return true;
-	access_say(why, "%.*s is no principal: do you mean spiffe://%.*s/client/%.*s?",
+	access_say(why, "%.*s is not a principal: do you mean spiffe://%.*s/client/%.*s?",
 		   (int)name.size, (const char *)name.data, (int)cell.size, (const char *)cell.data,
 		   (int)name.size, (const char *)name.data);
 	return false;

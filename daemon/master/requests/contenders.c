@@ -123,7 +123,7 @@ bool contenders_page(struct master *m, struct inbound *in, const struct lock *lo
 
 	if (after.size != 0 && after.size != WIRE_CONTENDERS_MARK_BYTES) {
 		reply_error(m, in->call, in->r->kind, ERROR_INVALID_ARGUMENT,
-			    "a page begins behind the mark that the page before has brought");
+			    "invalid page mark: pass the one that the previous page returned");
 		return false;
 	}
 	position = lock != NULL ? position_behind(lock, after) : 0;

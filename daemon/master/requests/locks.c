@@ -50,7 +50,7 @@ bool acquisition_of(struct master *m, const struct inbound *in, const struct wir
 	};
 	if (asked->mode == WIRE_LOCK_FREE)
 		reply_error(m, in->call, in->r->kind, ERROR_INVALID_ARGUMENT,
-			    "say whether the lock is to be shared or exclusive");
+			    "the lock mode must be shared or exclusive");
 	else if (delay_ns > CELL_LOCK_DELAY_MAX_NS)
 		reply_error(m, in->call, in->r->kind, ERROR_INVALID_ARGUMENT,
 			    "the lock-delay is at most 60 s");
@@ -247,7 +247,7 @@ void wait_timeout(struct master *m, struct open_call *c)
 
 /* This ends the ticket, unlike a Wait that was held for long enough. */
 static const char queue_left[] =
-	"the wait_ms of the acquire ran out: it is in the queue no more; acquire again";
+	"the wait_ms of the acquire ran out, and it has left the queue; acquire again";
 
 static struct bytes explain_timeout(struct master *m)
 {

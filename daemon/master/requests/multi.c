@@ -122,11 +122,11 @@ static enum error resolve_node(struct master *m, struct inbound *in, const struc
 	enum error e;
 
 	if (op->handle.size == 0 && (op->kind == MULTI_ACQUIRE || op->kind == MULTI_RELEASE)) {
-		*why = "to acquire and to release a lock takes a handle";
+		*why = "acquiring or releasing a lock requires a handle";
 		return ERROR_INVALID_ARGUMENT;
 	}
 	if (op->handle.size > 0 && (out->kind == MULTI_CREATE || op->kind == MULTI_GUARD_ABSENT)) {
-		*why = "what is not there is named by a path, not by a handle";
+		*why = "a node that does not exist must be named by a path, not by a handle";
 		return ERROR_INVALID_ARGUMENT;
 	}
 	if (op->path.size > 0 || op->handle.size == 0) {
@@ -136,7 +136,7 @@ static enum error resolve_node(struct master *m, struct inbound *in, const struc
 		out->path = inner;
 	}
 	if (out->numbered && !leaves_room_for_number(inner)) {
-		*why = "a numbered node needs the beginning of a name, and room for 20 digits more";
+		*why = "a numbered node needs a name prefix, and room for 20 more digits";
 		return ERROR_INVALID_PATH;
 	}
 	if (op->handle.size == 0)
@@ -171,7 +171,7 @@ static enum error check_path(struct master *m, struct bytes who, struct multi_op
 	bool allowed;
 
 	if (op->kind == MULTI_CREATE && !may_create_acl_directory(m, op->path)) {
-		*why = "this directory gets ACLs of its own: make it by itself";
+		*why = "this directory gets its own ACLs: create it in a separate request";
 		return ERROR_INVALID_ARGUMENT;
 	}
 	if (m->config.access.open)
@@ -206,8 +206,8 @@ static enum error resolve_op(struct master *m, struct inbound *in, const struct 
 		return ERROR_INVALID_ARGUMENT;
 	}
 	if (op->kind > MULTI_RELEASE && cell_meta(m->cell)->format < 3) {
-		*why = "older replicas know no numbered or ephemeral nodes in a multi: upgrade all "
-		       "replicas, then say `chubby upgrade finish`";
+		*why = "older replicas lack numbered and ephemeral nodes in a multi: upgrade all "
+		       "replicas, then run `chubby upgrade finish`";
 		return ERROR_UNIMPLEMENTED;
 	}
 	if (op->contents.size > CELL_CONTENTS_MAX_BYTES) {
@@ -291,7 +291,7 @@ void multi_request(struct master *m, struct inbound *in)
 
 	if (r->multi.count == 0 || r->multi.count > MULTI_OPS_MAX) {
 		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
-			    "a multi is 1 to 64 guards and operations");
+			    "a multi must have 1 to 64 guards and operations");
 		return;
 	}
 	if (request_repeated(m, in))

@@ -15,7 +15,7 @@
 
 const char too_many_handles[] = "too many open handles in this session: the limit is 10,000, and "
 				"each lock uses one; release some, or use another session";
-static const char no_directory[] = "there is no such directory to make it in";
+static const char no_directory[] = "the parent directory does not exist";
 static const char used_before[] = "this handle number was used before in the session";
 
 static uint32_t uses_of(const struct request *r)
@@ -258,7 +258,7 @@ static bool open_is_sound(struct master *m, struct inbound *in)
 			    "contents are limited to 256 KiB");
 	else if (r->open.kind == WIRE_NODE_ZNODE && cell_meta(m->cell)->format < CELL_FORMAT_ZNODES)
 		reply_error(m, in->call, MESSAGE_OPEN, ERROR_UNIMPLEMENTED,
-			    "older replicas know no znodes: upgrade all replicas, then say "
+			    "older replicas do not support znodes: upgrade all replicas, then run "
 			    "`chubby upgrade finish`");
 	else
 		return true;
@@ -411,7 +411,7 @@ static const char *open_refusal_text(struct master *m, const struct open_call *c
 	if (c->open.mode != LOCK_FREE && r->instance != 0)
 		return open_lock_refusal(m, c, r);
 	if (error == ERROR_WRONG_KIND && c->open.kind == WIRE_NODE_ZNODE)
-		return "a root of znodes is not ephemeral, and is made in a lasting directory";
+		return "a root of znodes and its parent directory must be persistent";
 	if (error == ERROR_WRONG_KIND)
 		return only_gateways;
 	return error == ERROR_NOT_FOUND ? no_directory : NULL;

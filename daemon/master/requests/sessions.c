@@ -37,12 +37,12 @@ void create_session_request(struct master *m, struct inbound *in)
 	if (lease != 0 &&
 	    (lease < CELL_SESSION_LEASE_MIN_NS || lease > CELL_SESSION_LEASE_MAX_NS)) {
 		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
-			    "a session lease is 1 s to 60 s");
+			    "a session lease must be from 1 s to 60 s");
 		return;
 	}
 	if (own_session_count(m) >= m->config.limits.sessions) {
 		reply_error(m, in->call, r->kind, ERROR_RESOURCE_EXHAUSTED,
-			    "the cell has as many sessions as it allows");
+			    "the cell has reached its session limit");
 		return;
 	}
 	if (cell_meta(m->cell)->format >= CELL_FORMAT_CIRCLES)

@@ -165,7 +165,7 @@ void watch_request(struct master *m, struct inbound *in)
 	}
 	if (in->lease == NULL) {
 		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
-			    "say which path to watch; a handle needs its session");
+			    "specify a path to watch, or a handle and its session");
 		return;
 	}
 	if (r->handle.size == 0) {

@@ -150,7 +150,7 @@ bool handle_allows(const struct open_handle *h, uint32_t uses, const char **ret_
 {
 	if ((h->denied & uses) == 0)
 		return true;
-	*ret_why = "the right for that was taken away since the handle was opened";
+	*ret_why = "this permission was revoked after the handle was opened";
 	return false;
 }
 

@@ -271,7 +271,7 @@ void watches_leave_stream(struct master *m, struct lease *l, bool for_another)
 	const struct reply over = {.kind = MESSAGE_WATCH,
 				   .error = ERROR_UNAVAILABLE,
 				   .message = bytes_of_text(
-					   "this session has another stream since")};
+					   "this session has moved to another stream")};
 
 	/* The other stream may be an old one whose KeepAlive came late. Then the client still reads
 	 * this one, and would take its answers without the events before them. */

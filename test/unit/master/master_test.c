@@ -180,7 +180,7 @@ static void wait_has_a_deadline(void **state)
 	/* The same code as that of a wait that was held for long enough; the words differ. */
 	r = &world_answer(&w, ended)->reply;
 	assert_int_equal(r->error, ERROR_DEADLINE_EXCEEDED);
-	assert_non_null(memmem(r->message.data, r->message.size, "no more", 7));
+	assert_non_null(memmem(r->message.data, r->message.size, "left the queue", 14));
 	wait.wait.wait_ns = 0;
 	assert_int_equal(world_call(&w, 2, &wait)->error, ERROR_NOT_HELD);
 	world_free(&w);
