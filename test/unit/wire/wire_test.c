@@ -92,6 +92,7 @@ static void assert_same(const struct fields *t, const void *a, const void *b)
 	X(wire_plan, CellPlan)                                                                     \
 	X(wire_planned_member, PlannedMember)                                                      \
 	X(wire_hold, HistoryEntry)                                                                 \
+	X(wire_lock_summary, LockSummary)                                                          \
 	X(wire_history_limits, HistoryLimits)                                                      \
 	X(wire_replies[MESSAGE_HISTORY], HistoryReply)                                             \
 	X(wire_replies[MESSAGE_SET_HISTORY_LIMITS], SetHistoryLimitsReply)                         \
