@@ -41,7 +41,7 @@ static int check_main(const struct cli *c)
 		return status;
 	if (strlen(c->arguments[0]) > WIRE_SEQUENCER_MAX_BYTES) {
 		operator_close(o);
-		say("this is no sequencer: it is too long");
+		say("the argument is too long to be a sequencer");
 		return EXIT_INVALID_SEQUENCER;
 	}
 	r.check_sequencer.sequencer = bytes_of_text(c->arguments[0]);

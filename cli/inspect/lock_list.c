@@ -16,6 +16,7 @@ static int page_visit(struct lock_walk *w, const struct reply *page, struct byte
 	int status = 0;
 
 	w->now_unix_ms = page->list_locks.now_unix_ms;
+	w->has_details = page->list_locks.inspection_version > 0;
 	for (uint32_t i = 0; status == 0 && i < page->list_locks.count; i++) {
 		const struct wire_lock_status *l = &page->list_locks.locks[i];
 
@@ -35,8 +36,9 @@ int locks_walk(const struct cli *c, struct chubby_operator *o, struct lock_walk 
 			    .list_locks = {.path = bytes_of_text(w->path != NULL ? w->path : ""),
 					   .all = w->all,
 					   .awaited = w->awaited,
+					   .session = w->session,
 					   .limit = PAGE}};
-	char *after_path = NULL;
+	char *after_path = NULL, *cursor = NULL;
 	bool goes_on = true;
 	int status = 0;
 
@@ -48,7 +50,12 @@ int locks_walk(const struct cli *c, struct chubby_operator *o, struct lock_walk 
 		status = operator_ask(c, o, &r, &arena, &page);
 		if (status == 0)
 			status = page_visit(w, &page, r.list_locks.after_path);
-		goes_on = page.list_locks.next != 0 || page.list_locks.next_path.size > 0;
+		goes_on = page.list_locks.next != 0 || page.list_locks.next_path.size > 0 ||
+			  page.list_locks.next_cursor.size > 0;
+		free(cursor);
+		cursor = bytes_to_text(page.list_locks.next_cursor);
+		r.list_locks.cursor = (struct bytes){(const uint8_t *)cursor,
+						     page.list_locks.next_cursor.size};
 		r.list_locks.after = page.list_locks.next;
 		if (page.list_locks.next_path.size > 0) {
 			free(after_path);
@@ -58,6 +65,7 @@ int locks_walk(const struct cli *c, struct chubby_operator *o, struct lock_walk 
 		arena_release(&arena);
 	}
 	free(after_path);
+	free(cursor);
 	return status;
 }
 
@@ -103,6 +111,7 @@ static void parties_add(struct gathering *g, const struct wire_lock_party *more,
 		p->host = text_kept(g->arena, p->host);
 		p->command = text_kept(g->arena, p->command);
 		p->owner = text_kept(g->arena, p->owner);
+		p->awaited_path = text_kept(g->arena, p->awaited_path);
 		p->within = kept(g->arena, p->within, p->within_count * sizeof(*p->within));
 	}
 }
@@ -140,6 +149,8 @@ static struct whole_lock gathering_end(struct gathering *g)
 static bool answer_take(struct gathering *g, const struct reply *answer, struct request *r)
 {
 	g->lock.revision = answer->revision;
+	g->lock.has_details = answer->list_locks.inspection_version > 0;
+	g->lock.master_since_unix_ms = answer->list_locks.master_since_unix_ms;
 	for (uint32_t i = 0; i < answer->list_locks.count; i++) {
 		const struct wire_lock_status *l = &answer->list_locks.locks[i];
 

@@ -1,6 +1,8 @@
 /* chubby locks: shows who holds which lock, and who waits. */
 #include "inspect.h"
 
+#include "line.h"
+
 static struct {
 	bool all, graph, dot;
 } options;
@@ -17,16 +19,45 @@ static json_t *json_of_moment(const struct lock_walk *w)
 	return json_pack("{s:I}", "now_unix_ms", (json_int_t)w->now_unix_ms);
 }
 
-/* The context is the list of --json, or NULL. */
+struct listing {
+	const struct cli *cli;
+	struct chubby_operator *master;
+	struct json_list *list; /* NULL without --json */
+};
+
+/* The waiters of a semaphore hold a shared lock on its file "slots", which misleads people. If `l`
+ * is such a lock, this prints the waiters instead, and returns true. */
+static bool semaphore_show(const struct listing *in, const struct wire_lock_status *l)
+{
+	const struct bytes suffix = bytes_of_text("/" SLOTS_NAME);
+	struct arena arena;
+	struct lock_view v = {.cli = in->cli, .master = in->master, .arena = &arena};
+	struct bytes directory = l->path;
+	bool found;
+
+	if (l->mode != WIRE_LOCK_SHARED || l->waiter_count > 0 || directory.size <= suffix.size)
+		return false;
+	directory.size -= suffix.size;
+	if (!bytes_equal((struct bytes){directory.data + directory.size, suffix.size}, suffix))
+		return false;
+	lock_arena_init(&arena);
+	found = lock_view_fetch(&v, directory) == 0 && v.users->found;
+	if (found)
+		print_semaphore(&v, false);
+	arena_release(&arena);
+	return found;
+}
+
 static int lock_show(const struct lock_walk *w, const struct wire_lock_status *l)
 {
-	struct json_list *list = w->context;
+	const struct listing *in = w->context;
+	struct json_list *list = in->list;
 
 	if (list != NULL && !list->has_begun)
 		json_list_begin(list, json_of_moment(w));
 	if (list != NULL)
 		json_list_add(list, json_of_lock(l, w->now_unix_ms));
-	else
+	else if (!line_is_for_terminal() || !semaphore_show(in, l))
 		print_lock(l, w->now_unix_ms);
 	return output_status();
 }
@@ -34,8 +65,8 @@ static int lock_show(const struct lock_walk *w, const struct wire_lock_status *l
 static int graph(const struct cli *c)
 {
 	if (options.all || (options.dot && c->json)) {
-		say("%s", options.all ? "the graph has only locks with waiters: leave out --all"
-				      : "--dot and --json are two forms of the graph: choose one");
+		say("%s", options.all ? "the graph shows only locks with waiters; omit --all"
+				      : "--dot and --json cannot be used together");
 		return EXIT_USAGE;
 	}
 	return locks_graph(c, options.dot);
@@ -44,27 +75,30 @@ static int graph(const struct cli *c)
 static int locks_main(const struct cli *c)
 {
 	struct json_list list = {.name = "locks"};
+	struct listing in = {.cli = c, .list = c->json ? &list : NULL};
 	struct lock_walk w = {.path = c->argument_count > 0 ? c->arguments[0] : NULL,
 			      .all = options.all,
 			      .visit = lock_show,
-			      .context = c->json ? &list : NULL};
-	struct chubby_operator *o;
+			      .context = &in};
 	int status;
 
 	if (options.graph || options.dot)
 		return graph(c);
-	status = operator_connect(c, &o);
+	status = operator_connect(c, &in.master);
 	if (status != 0)
 		return status;
-	status = locks_walk(c, o, &w);
-	operator_close(o);
+	status = locks_walk(c, in.master, &w);
+	operator_close(in.master);
 	if (status == 0 && w.count == 0 && c->argument_count > 0)
 		status = node_there(c);
-	if (!c->json || status != 0)
-		return status;
-	if (!list.has_begun)
-		json_list_begin(&list, json_of_moment(&w));
-	return json_list_end(&list);
+	if (status == 0 && c->json) {
+		if (!list.has_begun)
+			json_list_begin(&list, json_of_moment(&w));
+		status = json_list_end(&list);
+	}
+	if (status == 0 && w.count > 0 && !w.has_details)
+		say_upgrade_shows("overdue renewals");
+	return status;
 }
 
 const struct command command_locks = {

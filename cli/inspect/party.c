@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/time.h"
+#include "line.h"
 
 static void wait_describe(const struct wire_lock_party *p, json_t *j)
 {
@@ -13,6 +14,18 @@ static void wait_describe(const struct wire_lock_party *p, json_t *j)
 	json_object_set_new(j, "ticket", json_integer((json_int_t)p->ticket));
 	json_object_set_new(j, "probe", json_boolean(p->probe));
 	json_object_set_new(j, "within", within);
+}
+
+/* Past holds, and masters of earlier versions, do not report these. */
+static void health_describe(const struct wire_lock_party *p, json_t *j)
+{
+	if (p->expires_in_ns > 0 || p->overdue_ns > 0) {
+		json_object_set_new(j, "overdue_ms", json_integer(p->overdue_ns / NS_PER_MS));
+		json_object_set_new(j, "expires_in_ms", json_integer(p->expires_in_ns / NS_PER_MS));
+		json_object_set_new(j, "lock_delay_ms", json_integer(p->lock_delay_ns / NS_PER_MS));
+	}
+	if (p->awaited_path.size > 0)
+		json_object_set_new(j, "awaited_path", json_of_bytes(p->awaited_path));
 }
 
 json_t *json_of_party(const struct wire_lock_party *p, int64_t now_unix_ms, bool holds)
@@ -32,52 +45,89 @@ json_t *json_of_party(const struct wire_lock_party *p, int64_t now_unix_ms, bool
 		json_object_set_new(j, "token", json_integer((json_int_t)p->fencing_token));
 	else
 		wait_describe(p, j);
+	if (holds)
+		health_describe(p, j);
 	return j;
 }
 
-void print_process(const struct wire_lock_party *p)
+void line_add_process(const struct wire_lock_party *p)
 {
-	print_bytes(p->principal);
-	printf(" at ");
-	print_bytes(p->host);
+	line_add_text(p->principal);
+	line_add(" at ");
+	line_add_text(p->host);
 	if (p->pid != 0) /* ZooKeeper's clients name none */
-		printf(", pid %" PRIu32, p->pid);
-	printf(" (");
-	print_bytes(p->command);
-	printf(")");
+		line_add(", pid %" PRIu32, p->pid);
+	line_add(" (");
+	line_add_text(p->command);
+	line_add(")");
 }
 
-void print_time_left(const struct wire_lock_party *p)
+void line_add_time_left(const struct wire_lock_party *p)
 {
 	char left[32];
 
 	if (!p->claim)
 		return;
-	printf(", claim");
+	line_add(", claim");
 	/* A waiter's deadline only concerns its place in the queue, and a past hold has none. */
 	if (p->fencing_token == 0 || p->claim_left_ns == 0)
 		return;
 	age_format(p->claim_left_ns / NS_PER_MS, left, sizeof(left));
-	printf(" with %s left", left);
+	line_add(" with %s left", left);
+}
+
+void line_add_mode(const struct wire_lock_party *p, bool waits, int64_t now_unix_ms)
+{
+	/* Scripts may parse the form that a pipe gets. */
+	if (waits && line_is_for_terminal())
+		line_add(", wants %s access, has waited ", mode_name(p->mode));
+	else
+		line_add(", %s for ", mode_name(p->mode));
+	line_add_age(now_unix_ms - p->since_unix_ms);
+}
+
+void line_add_owner(const struct wire_lock_party *p)
+{
+	if (p->owner.size == 0)
+		return;
+	line_add(", owner ");
+	line_add_text(p->owner);
+}
+
+void print_overdue(const struct wire_lock_party *p, size_t indent)
+{
+	if (p->overdue_ns == 0)
+		return;
+	line_add("%*srenewal overdue by ", (int)indent, "");
+	line_add_age(p->overdue_ns / NS_PER_MS);
+	line_add("; unless it renews, its session expires in ");
+	line_add_age(p->expires_in_ns / NS_PER_MS);
+	line_add(", and %s in ",
+		 p->mode == WIRE_LOCK_SHARED ? "it stops blocking the lock" : "the lock passes on");
+	line_add_age((p->expires_in_ns + p->lock_delay_ns) / NS_PER_MS);
+	line_end(indent);
+}
+
+void say_upgrade_shows(const char *what)
+{
+	line_say("the master runs 0.6.0 or earlier; upgrade the cell to see %s", what);
 }
 
 void print_party(const char *role, const struct wire_lock_party *p, int64_t now_unix_ms)
 {
-	char age[32];
+	const bool holds = p->fencing_token != 0;
 
-	age_format(now_unix_ms - p->since_unix_ms, age, sizeof(age));
-	printf("  %-8s ", role);
-	print_process(p);
-	printf(", %s for %s", mode_name(p->mode), age);
-	if (p->fencing_token != 0)
-		printf(", token %" PRIu64, p->fencing_token);
-	print_time_left(p);
-	printf(", session %" PRIu64, p->session.n);
-	if (p->owner.size > 0) {
-		printf(", owner ");
-		print_bytes(p->owner);
-	}
-	printf("\n");
+	line_add("  %-8s ", role);
+	line_add_process(p);
+	line_add_mode(p, !holds, now_unix_ms);
+	if (holds)
+		line_add(", token %" PRIu64, p->fencing_token);
+	line_add_time_left(p);
+	line_add(", session %" PRIu64, p->session.n);
+	line_add_owner(p);
+	line_end(PARTY_INDENT);
+	if (holds)
+		print_overdue(p, PARTY_INDENT);
 }
 
 json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
@@ -98,18 +148,24 @@ json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
 			 (json_int_t)(l->restore_wait_ns / NS_PER_MS));
 }
 
+void line_add_delays(const struct wire_lock_status *l)
+{
+	if (l->lock_delay_ns > 0)
+		line_add(", in lock-delay of %.1f s, %.1f s left",
+			 (double)l->lock_delay_ns / NS_PER_S,
+			 (double)l->lock_delay_left_ns / NS_PER_S);
+	if (l->restore_wait_ns > 0)
+		line_add(", the restored cell grants no locks for another %.1f s",
+			 (double)l->restore_wait_ns / NS_PER_S);
+}
+
 void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
 {
-	print_bytes(l->path);
-	printf("  %s", mode_name(l->mode));
-	if (l->lock_delay_ns > 0)
-		printf(", in lock-delay of %.1f s, %.1f s left",
-		       (double)l->lock_delay_ns / NS_PER_S,
-		       (double)l->lock_delay_left_ns / NS_PER_S);
-	if (l->restore_wait_ns > 0)
-		printf(", the restored cell grants no locks for another %.1f s",
-		       (double)l->restore_wait_ns / NS_PER_S);
-	printf("\n");
+	line_add_path(l->path);
+	line_add("  %s", l->mode == WIRE_LOCK_FREE && l->lock_delay_ns > 0 ? "unavailable"
+									   : mode_name(l->mode));
+	line_add_delays(l);
+	line_end(2);
 	for (uint32_t i = 0; i < l->holder_count; i++)
 		print_party("holder", &l->holders[i], now_unix_ms);
 	for (uint32_t i = 0; i < l->shown_waiter_count; i++)

@@ -47,7 +47,7 @@ static int explain_znode(const struct revocation *v)
 {
 	const char *path = v->cli->arguments[0];
 
-	say("%s: this is a lock of ZooKeeper's clients, and cannot be revoked", path);
+	say("%s: this lock belongs to ZooKeeper clients, and cannot be revoked", path);
 	for (uint32_t i = 0; i < v->seen.status.holder_count; i++)
 		say("`chubby session end %" PRIu64
 		    "` takes it from that holder, with all its other "
@@ -109,7 +109,7 @@ static bool is_agreed(const struct cli *c, const struct wire_lock_status *lock)
 		return true;
 	for (uint32_t i = 0; i < lock->holder_count; i++)
 		print_holder(c->arguments[0], &lock->holders[i]);
-	return is_confirmed("Its work may be stopped in the middle. Revoke the lock?");
+	return is_confirmed("This may interrupt the holder's work. Revoke the lock?");
 }
 
 /* Returns the time until the last holder would have expired, or -1 unless all are claims. */
@@ -123,6 +123,21 @@ static int64_t claims_left_ms(const struct wire_lock_status *lock)
 		left_ms = time_later(left_ms, lock->holders[i].claim_left_ns / NS_PER_MS);
 	}
 	return left_ms;
+}
+
+static void say_revoked(const char *path, const struct whole_lock *seen)
+{
+	int64_t delay_ms = seen->status.lock_delay_left_ns / NS_PER_MS;
+
+	for (uint32_t i = 0; i < seen->status.holder_count; i++)
+		delay_ms = time_later(delay_ms, seen->status.holders[i].lock_delay_ns / NS_PER_MS);
+	if (!seen->has_details)
+		say("%s: revoked; `chubby who %s` shows when the lock is available", path, path);
+	else if (delay_ms > 0)
+		say("%s: revoked; the lock is available after a lock-delay of %.1f s", path,
+		    (double)delay_ms / 1000);
+	else
+		say("%s: revoked; the lock is available immediately", path);
 }
 
 static int report(const struct revocation *v)
@@ -149,8 +164,7 @@ static int report(const struct revocation *v)
 		    "available immediately",
 		    path, left);
 	else
-		say("%s: revoked; the next one gets it after the lock-delay (`chubby who %s`)",
-		    path, path);
+		say_revoked(path, &v->seen);
 	if (holders == 0)
 		hint_at_locks_below(c, false);
 	return revoked == 0 ? EXIT_NOBODY : status;
@@ -163,7 +177,7 @@ static int revoke_main(const struct cli *c)
 	int status;
 
 	if (strlen(options.reason) > WIRE_NAME_MAX_BYTES) {
-		say("--reason: want at most %d bytes", WIRE_NAME_MAX_BYTES);
+		say("--reason must be at most %d bytes long", WIRE_NAME_MAX_BYTES);
 		return EXIT_USAGE;
 	}
 	if (!options.yes && !can_ask("revoke"))

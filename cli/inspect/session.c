@@ -1,4 +1,4 @@
-/* chubby session end: ends a session, and says what became of its locks. */
+/* chubby session: parses both subcommands. `end` also says what became of the session's locks. */
 #include "inspect.h"
 
 #include <inttypes.h>
@@ -24,8 +24,7 @@ static int session_find(const struct cli *c, struct chubby_operator *o, uint64_t
 	status = operator_ask(c, o, &r, &arena, &reply);
 	if (status == 0 && reply.list_sessions.count > 0 &&
 	    reply.list_sessions.sessions[0].session.n == id)
-		*ret_session = json_of_session(&reply.list_sessions.sessions[0],
-					       reply.list_sessions.now_unix_ms);
+		*ret_session = json_of_session(&reply, 0);
 	arena_release(&arena);
 	return status;
 }
@@ -149,7 +148,13 @@ static void print_ended(const json_t *session, const json_t *held)
 					       : "free now");
 	}
 	if (json_array_size(held) == 0)
-		printf("  held no lock\n");
+		printf("  held no locks\n");
+}
+
+int session_missing(uint64_t id)
+{
+	say("there is no session %" PRIu64 " (`chubby sessions` lists them)", id);
+	return error_exit_code(ERROR_NOT_FOUND);
 }
 
 static int end_and_show(const struct cli *c, struct chubby_operator *o, uint64_t id)
@@ -159,10 +164,8 @@ static int end_and_show(const struct cli *c, struct chubby_operator *o, uint64_t
 
 	if (status != 0)
 		return status;
-	if (session == NULL) {
-		say("there is no session %" PRIu64 " (`chubby sessions` lists them)", id);
-		return error_exit_code(ERROR_NOT_FOUND);
-	}
+	if (session == NULL)
+		return session_missing(id);
 	held = json_array();
 	status = locks_of(c, o, id, held);
 	if (status == 0)
@@ -196,28 +199,34 @@ static bool session_number_parse(const char *text, uint64_t *ret_number)
 
 static int session_main(const struct cli *c)
 {
+	const bool shows = strcmp(c->arguments[0], "show") == 0;
 	struct chubby_operator *o;
 	uint64_t id;
 	int status;
 
-	if (strcmp(c->arguments[0], "end") != 0) {
-		say("chubby session knows \"end\" only, not \"%s\"; `chubby sessions` lists them",
+	if (!shows && strcmp(c->arguments[0], "end") != 0) {
+		say("chubby session accepts \"show\" and \"end\" only, not \"%s\"",
 		    c->arguments[0]);
 		return EXIT_USAGE;
 	}
+	if (!shows && c->argument_count > 2) {
+		say("too many arguments; usage: chubby session end ID");
+		return EXIT_USAGE;
+	}
 	if (!session_number_parse(c->arguments[1], &id) || id == 0) {
-		say("\"%s\" is no session's number; `chubby sessions` lists them", c->arguments[1]);
+		say("\"%s\" is not a session ID; `chubby sessions` lists them", c->arguments[1]);
 		return EXIT_USAGE;
 	}
 	status = operator_connect(c, &o);
 	if (status != 0)
 		return status;
-	status = end_and_show(c, o, id);
+	status = shows ? session_show(c, o, id) : end_and_show(c, o, id);
 	operator_close(o);
 	return status;
 }
 
 static const struct word verb_words[] = {
+	{.name = "show", .help = "list the locks that a session holds or waits for"},
 	{.name = "end", .help = "end a session"},
 	{0},
 };
@@ -225,14 +234,19 @@ static const struct word verb_words[] = {
 const struct command command_session = {
 	.name = "session",
 	.group = "Cell",
-	.synopsis = "end ID",
-	.summary = "terminate a session",
-	.details = "Ends the session's pending calls and deletes its ephemeral nodes. Its\n"
-		   "locks become available after their lock-delay. The exit status is 2 if\n"
-		   "the session does not exist.\n",
+	.synopsis = "show ID [PATH] | end ID",
+	.summary = "show a session's locks, or terminate it",
+	.details = "show lists the locks that the session holds or waits for, optionally\n"
+		   "only those under PATH. Without the role `look`, it lists only the locks\n"
+		   "that you may read or acquire.\n"
+		   "\n"
+		   "end cancels the session's pending calls and deletes its ephemeral nodes.\n"
+		   "Its locks become available after their lock-delay.\n"
+		   "\n"
+		   "The exit status is 2 if the session does not exist.\n",
 	.least = 2,
-	.most = 2,
+	.most = 3,
 	.verbs = verb_words,
-	.completes = {ARGUMENT_FREE, ARGUMENT_SESSION_ID},
+	.completes = {ARGUMENT_FREE, ARGUMENT_SESSION_ID, ARGUMENT_PATH},
 	.run = session_main,
 };

@@ -17,10 +17,11 @@ static int count_read(struct chubby *cell, const char *path, uint32_t *ret_count
 
 	if (code == CHUBBY_OK && (*ret_count = shards_number_parse(contents.data)) == 0) {
 		code = CHUBBY_WRONG_KIND;
-		say("%s holds no number from 1 to %d: this is no group of shards", file,
+		say("%s does not contain a shard count from 1 to %d", file,
 		    CHUBBY_SHARDS_MAX_COUNT);
 	} else if (code == CHUBBY_NOT_FOUND) {
-		say("%s is no group of shards yet: `chubby shards PATH N -- COMMAND` makes one",
+		say("there is no group of shards at %s; `chubby shards PATH N -- COMMAND` "
+		    "creates one",
 		    path);
 	} else if (code != CHUBBY_OK) {
 		(void)failure(&e);

@@ -2,7 +2,10 @@
 #include <inttypes.h>
 
 #include "inspect.h"
+#include "line.h"
 #include "waits.h"
+
+#define ROW_INDENT 13
 
 static const struct graph_session *session_behind(const struct waits *w,
 						  const struct graph_cycle *c, uint32_t link)
@@ -19,28 +22,23 @@ static const struct wire_lock_party *process_of(const struct waits *w,
 
 static void print_session(const struct waits *w, const struct graph_session *s)
 {
-	printf("session %" PRIu64, s->id);
+	line_add("session %" PRIu64, s->id);
 	if (process_of(w, s) != NULL) {
-		printf(": ");
-		print_process(process_of(w, s));
+		line_add(": ");
+		line_add_process(process_of(w, s));
 	}
-	printf("%s\n", s->in_cycle ? ", in a deadlock" : "");
+	line_add("%s", s->in_cycle ? ", in a deadlock" : "");
+	line_end(4);
 }
 
-/* Prints a line without its end. */
+/* Begins a line. */
 static void print_claim(const struct waits *w, const struct graph_party *p)
 {
-	char age[32];
-
-	age_format(w->now_unix_ms - p->who->since_unix_ms, age, sizeof(age));
-	printf("  %-9s  ", p->holds ? "holds" : "waits for");
-	print_bytes(p->lock->path);
-	printf(", %s for %s", mode_name(p->who->mode), age);
-	print_time_left(p->who);
-	if (p->who->owner.size > 0) {
-		printf(", owner ");
-		print_bytes(p->who->owner);
-	}
+	line_add("  %-9s  ", p->holds ? "holds" : "waits for");
+	line_add_path(p->lock->path);
+	line_add_mode(p->who, !p->holds, w->now_unix_ms);
+	line_add_time_left(p->who);
+	line_add_owner(p->who);
 }
 
 /* ---- circles -------------------------------------------------------------------------------- */
@@ -54,15 +52,16 @@ static void print_link(const struct waits *w, const struct graph_cycle *c, uint3
 	print_session(w, &w->graph.sessions[link->session]);
 	if (blocker != GRAPH_NONE) {
 		print_claim(w, &parties[blocker]);
-		printf("\n");
+		line_end(ROW_INDENT);
 	}
 	if (link->waiter == GRAPH_NONE) {
-		printf("  waits for  its command,");
+		line_add("  waits for  its command,");
 	} else {
 		print_claim(w, &parties[link->waiter]);
-		printf(", behind");
+		line_add(", behind");
 	}
-	printf(" session %" PRIu64 "\n", session_behind(w, c, i)->id);
+	line_add(" session %" PRIu64, session_behind(w, c, i)->id);
+	line_end(ROW_INDENT);
 }
 
 void print_circles(const struct waits *w)
@@ -75,12 +74,15 @@ void print_circles(const struct waits *w)
 		printf("A deadlock of %" PRIu32 " sessions has lasted %s:\n", c->length, age);
 		for (uint32_t k = 0; k < c->length; k++)
 			print_link(w, c, k);
-		printf("To end it, stop one of these processes, or run `chubby session end %" PRIu64
-		       "`.\n\n",
-		       w->graph.sessions[c->links[0].session].id);
+		line_add("To end it, stop one of these processes, "
+			 "or run `chubby session end %" PRIu64 "`.",
+			 w->graph.sessions[c->links[0].session].id);
+		line_end(0);
+		printf("\n");
 	}
-	printf("To avoid deadlocks, take locks in the same order everywhere, or use `chubby lock "
-	       "--no-deadlock`.\n");
+	line_add("To avoid deadlocks, take locks in the same order everywhere, or use `chubby lock "
+		 "--no-deadlock`.");
+	line_end(0);
 }
 
 static json_t *json_of_link(const struct waits *w, const struct graph_cycle *c, uint32_t i)
@@ -131,17 +133,17 @@ static void print_place(const struct graph_party *p)
 {
 	const struct wire_lock_status *l = p->lock;
 
-	printf(", position %td in the queue, ", p->who - l->waiters + 1);
+	line_add(", position %td in the queue, ", p->who - l->waiters + 1);
 	if (l->holder_count == 0)
-		printf("in lock-delay");
+		line_add("in lock-delay");
 	else
-		printf("held by session %" PRIu64, l->holders[0].session.n);
+		line_add("held by session %" PRIu64, l->holders[0].session.n);
 	if (l->holder_count > 1)
-		printf(" and %" PRIu32 " more", l->holder_count - 1);
+		line_add(" and %" PRIu32 " more", l->holder_count - 1);
 	if (p->who->probe)
-		printf(" (a standby, or any of several locks will do)");
+		line_add(" (a standby, or any of several locks will do)");
 	else if (p->takes_turns)
-		printf(" (behind itself)");
+		line_add(" (behind itself)");
 }
 
 void print_graph(const struct waits *w)
@@ -162,10 +164,10 @@ void print_graph(const struct waits *w)
 			print_claim(w, &g->parties[k]);
 			if (!g->parties[k].holds)
 				print_place(&g->parties[k]);
-			printf("\n");
+			line_end(ROW_INDENT);
 		}
 	}
 	if (g->cycle_count > 0)
-		printf("\n%" PRIu32 " %s: `chubby deadlocks` says more\n", g->cycle_count,
+		printf("\n%" PRIu32 " %s: `chubby deadlocks` shows the details\n", g->cycle_count,
 		       g->cycle_count == 1 ? "deadlock" : "deadlocks");
 }

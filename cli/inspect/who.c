@@ -1,10 +1,9 @@
 /* chubby who: shows who holds one lock, and who waits for it. */
 #include "inspect.h"
 
-#include <inttypes.h>
-
 #include "base/check.h"
 #include "base/clock.h"
+#include "line.h"
 
 static struct {
 	struct moment at; /* 0: not given */
@@ -30,53 +29,37 @@ int node_there(const struct cli *c)
 	return status;
 }
 
-static int who_show(const struct cli *c, const struct wire_lock_status *l, int64_t now_unix_ms)
+static json_t *json_of_view(const struct lock_view *v)
 {
-	bool held = l->holder_count > 0;
-	json_t *j;
+	const struct wire_lock_status *l = &v->lock.status;
+	json_t *j = json_of_lock(l, v->lock.now_unix_ms);
 
-	if (!c->json) {
-		print_lock(l, now_unix_ms);
-		return held ? 0 : EXIT_NOBODY;
-	}
-	j = json_of_lock(l, now_unix_ms);
-	json_object_set_new(j, "held", json_boolean(held));
-	json_object_set_new(j, "now_unix_ms", json_integer((json_int_t)now_unix_ms));
-	return print_json(j) != 0 ? 1 : held ? 0 : EXIT_NOBODY;
-}
-
-static int who_show_semaphore(const struct cli *c, const struct semaphore_users *u)
-{
-	const struct wire_lock_status *l = &u->lock;
-	const int status = l->holder_count > 0 ? 0 : EXIT_NOBODY;
-	json_t *j = c->json ? json_of_lock(l, u->now_unix_ms) : NULL;
-
-	if (j != NULL) {
+	if (v->users->found) {
 		for (uint32_t i = 0; i < l->holder_count; i++)
 			json_object_set_new(json_array_get(json_object_get(j, "holders"), i),
-					    "slot", json_integer(u->slots[i]));
+					    "slot", json_integer(v->users->slots[i]));
 		json_object_set_new(j, "semaphore", json_true());
-		json_object_set_new(j, "slots_in_lock_delay", json_integer(u->delayed));
-		json_object_set_new(j, "held", json_boolean(status == 0));
-		json_object_set_new(j, "now_unix_ms", json_integer((json_int_t)u->now_unix_ms));
-		return print_json(j) != 0 ? 1 : status;
+		json_object_set_new(j, "slots_in_lock_delay", json_integer(v->users->delayed));
 	}
-	print_bytes(l->path);
-	printf("  semaphore, %" PRIu32 " taken, %" PRIu32 " waiting", l->holder_count,
-	       l->waiter_count);
-	if (u->delayed > 0)
-		printf(", %" PRIu32 " in lock-delay, the first for %.1f s more", u->delayed,
-		       (double)l->lock_delay_left_ns / NS_PER_S);
-	printf("\n");
-	for (uint32_t i = 0; i < l->holder_count; i++) {
-		char role[16];
+	json_object_set_new(j, "held", json_boolean(l->holder_count > 0));
+	json_object_set_new(j, "now_unix_ms", json_integer(v->lock.now_unix_ms));
+	return j;
+}
 
-		snprintf(role, sizeof(role), "slot %" PRIu32, u->slots[i]);
-		print_party(role, &l->holders[i], u->now_unix_ms);
-	}
-	for (uint32_t i = 0; i < l->waiter_count; i++)
-		print_party("waiting", &l->waiters[i], u->now_unix_ms);
-	return status;
+static int who_show(const struct lock_view *v)
+{
+	json_t *j = NULL;
+
+	if (v->cli->json)
+		j = json_of_view(v);
+	else if (v->users->found)
+		print_semaphore(v, true);
+	else
+		print_lock(&v->lock.status, v->lock.now_unix_ms);
+	lock_view_explain(v, j);
+	if (j != NULL && print_json(j) != 0)
+		return 1;
+	return v->lock.status.holder_count > 0 ? 0 : EXIT_NOBODY;
 }
 
 static void hint_if_parent(const struct cli *c, const struct chubby_stat *s, bool also_free)
@@ -84,27 +67,27 @@ static void hint_if_parent(const struct cli *c, const struct chubby_stat *s, boo
 	/* A znode's past holds are those of its children, which have no locks of their own. */
 	if (s->child_count == 0 || (also_free && s->kind == CHUBBY_ZNODE && s->lock_generation > 0))
 		return;
-	(void)fflush(stdout); /* the hint is to stand behind the answer */
-	say("%s %s: `chubby locks %s%s` shows the locks below it%s", c->arguments[0],
-	    s->kind == CHUBBY_DIR ? "is a directory" : "has children", also_free ? "--all " : "",
-	    c->arguments[0], s->kind == CHUBBY_DIR ? ", such as slots and jobs" : "");
+	line_say("%s %s: `chubby locks %s%s` shows the locks below it%s", c->arguments[0],
+		 s->kind == CHUBBY_DIR ? "is a directory" : "has children",
+		 also_free ? "--all " : "", c->arguments[0],
+		 s->kind == CHUBBY_DIR ? ", such as slots and jobs" : "");
 }
 
 /* Shows a free directory with the workers that wait for its jobs, whom only a session can list. */
-static int who_show_line(const struct cli *c, struct chubby_handle *h, struct whole_lock lock)
+static int who_show_line(struct chubby_handle *h, struct lock_view v)
 {
 	struct chubby_contenders line = {0};
 	struct wire_lock_party *waiters;
 	int status;
 
 	if (chubby_contenders(h, &line, NULL) != CHUBBY_OK)
-		return who_show(c, &lock.status, lock.now_unix_ms);
-	lock.status.waiters = waiters = mem_alloc((line.count + 1) * sizeof(*waiters));
+		return who_show(&v);
+	v.lock.status.waiters = waiters = mem_alloc((line.count + 1) * sizeof(*waiters));
 	for (size_t i = 0; i < line.count; i++) {
 		const struct chubby_contender *p = line.items[i];
 
 		if (p->token == 0)
-			waiters[lock.status.waiter_count++] =
+			waiters[v.lock.status.waiter_count++] =
 				(struct wire_lock_party){.session = {p->session},
 							 .mode = WIRE_LOCK_EXCLUSIVE,
 							 .principal = bytes_of_text(p->principal),
@@ -114,15 +97,15 @@ static int who_show_line(const struct cli *c, struct chubby_handle *h, struct wh
 							 .owner = bytes_of_text(p->owner),
 							 .since_unix_ms = p->since_unix_ms};
 	}
-	lock.status.shown_waiter_count = lock.status.waiter_count;
-	status = who_show(c, &lock.status, lock.now_unix_ms);
+	v.lock.status.shown_waiter_count = v.lock.status.waiter_count;
+	status = who_show(&v);
 	free(waiters);
 	chubby_contenders_free(&line);
 	return status;
 }
 
 /* Shows a lock without a holder. A node that was never locked is in no list, so it is read. */
-static int who_free(const struct cli *c, struct whole_lock lock)
+static int who_free(const struct cli *c, struct lock_view v)
 {
 	struct chubby_handle *h;
 	struct chubby_error e;
@@ -131,21 +114,21 @@ static int who_free(const struct cli *c, struct whole_lock lock)
 	int status = cell_connect(c, &cell);
 
 	if (status != 0)
-		return lock.found ? who_show(c, &lock.status, lock.now_unix_ms) : status;
+		return v.lock.found ? who_show(&v) : status;
 	if (chubby_open(cell, c->arguments[0], CHUBBY_READ, NULL, 0, &h, NULL, &e) != CHUBBY_OK ||
 	    chubby_stat(h, &s, &e) != CHUBBY_OK) {
-		status = lock.found ? who_show(c, &lock.status, lock.now_unix_ms) : failure(&e);
+		status = v.lock.found ? who_show(&v) : failure(&e);
 	} else {
-		if (!lock.found) {
-			lock.status =
+		if (!v.lock.found) {
+			v.lock.status =
 				(struct wire_lock_status){.path = bytes_of_text(chubby_path(h)),
 							  .instance = s.instance,
 							  .lock_generation = s.lock_generation};
-			lock.now_unix_ms = clock_wall_unix_ms();
+			v.lock.now_unix_ms = clock_wall_unix_ms();
 		}
-		status = s.kind == CHUBBY_DIR && lock.status.waiter_count == 0
-				 ? who_show_line(c, h, lock)
-				 : who_show(c, &lock.status, lock.now_unix_ms);
+		status = s.kind == CHUBBY_DIR && v.lock.status.waiter_count == 0
+				 ? who_show_line(h, v)
+				 : who_show(&v);
 		hint_if_parent(c, &s, false);
 	}
 	chubby_disconnect(cell);
@@ -168,29 +151,21 @@ void hint_at_locks_below(const struct cli *c, bool also_free)
 
 static int who_main(const struct cli *c)
 {
-	struct semaphore_users users = {0};
-	struct chubby_operator *o;
-	struct whole_lock lock;
 	struct arena arena;
+	struct lock_view v = {.cli = c, .arena = &arena};
 	int status;
 
 	if (options.at.first_unix_ms != 0)
 		return who_at(c, options.at);
-	status = operator_connect(c, &o);
+	status = operator_connect(c, &v.master);
 	if (status != 0)
 		return status;
 	lock_arena_init(&arena);
-	status = lock_fetch(c, o, bytes_of_text(c->arguments[0]), &arena, &lock);
+	status = lock_view_fetch(&v, bytes_of_text(c->arguments[0]));
 	if (status == 0)
-		status = semaphore_users_fetch(c, o, &arena, &users);
-	operator_close(o);
-	users.lock.instance = lock.status.instance;
-	if (status == 0 && users.found)
-		status = who_show_semaphore(c, &users);
-	else if (status == 0 && lock.status.holder_count > 0)
-		status = who_show(c, &lock.status, lock.now_unix_ms);
-	else if (status == 0)
-		status = who_free(c, lock);
+		status = v.users->found || v.lock.status.holder_count > 0 ? who_show(&v)
+									  : who_free(c, v);
+	operator_close(v.master);
 	arena_release(&arena);
 	return status;
 }
@@ -200,7 +175,9 @@ const struct command command_who = {
 	.group = "Locks",
 	.synopsis = "PATH",
 	.summary = "show the holders and waiters of one lock",
-	.details = "For a semaphore, shows the holders of its slots, and its waiters.\n"
+	.details = "Also shows overdue renewals, what the holders wait for, and the cause of\n"
+		   "a lock-delay.\n"
+		   "For a semaphore, shows the holders of its slots, and its waiters.\n"
 		   "For a queue, shows the workers that wait for a job.\n"
 		   "\n"
 		   "With --at, shows everyone who held the lock at that time, or the\n"
@@ -211,6 +188,7 @@ const struct command command_who = {
 		   "unreachable.\n" WHEN_DETAILS,
 	.options = option_rows,
 	.least = 1,
+	.allows_slash = true,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},
 	.run = who_main,

@@ -4,9 +4,12 @@
  */
 #include "inspect.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/time.h"
+#include "line.h"
 
 struct slots_walk {
 	const struct cli *cli;
@@ -33,6 +36,9 @@ static int slot_visit(const struct lock_walk *walk, const struct wire_lock_statu
 	    (u->delayed++ == 0 || l->lock_delay_left_ns < u->lock.lock_delay_left_ns)) {
 		u->lock.lock_delay_ns = l->lock_delay_ns;
 		u->lock.lock_delay_left_ns = l->lock_delay_left_ns;
+		status = lock_complete(w->cli, w->operator, l, w->arena, &slot);
+		u->delayed_path = slot.status.path;
+		return status;
 	}
 	if (number == 0 || l->holder_count == 0 || u->lock.holder_count == SLOTS_MAX)
 		return 0;
@@ -62,6 +68,8 @@ static void waiters_find(const struct wire_lock_status *count_lock, struct arena
 			k++;
 		if (k < u->lock.holder_count) {
 			is_matched[k] = true;
+			/* The listing of the slots does not have this field. */
+			u->holders[k].awaited_path = p.awaited_path;
 			continue;
 		}
 		p.mode = WIRE_LOCK_EXCLUSIVE;
@@ -73,7 +81,7 @@ static void waiters_find(const struct wire_lock_status *count_lock, struct arena
 }
 
 /* Most paths are ordinary locks, for which no failure of this question may matter. */
-static bool is_shared(const struct cli *c, struct chubby_operator *o, const char *path)
+static bool was_locked(const struct cli *c, struct chubby_operator *o, const char *path)
 {
 	const struct request r = {.kind = MESSAGE_LIST_LOCKS,
 				  .list_locks = {.path = bytes_of_text(path), .one = true}};
@@ -84,33 +92,74 @@ static bool is_shared(const struct cli *c, struct chubby_operator *o, const char
 	lock_arena_init(&arena);
 	is = operator_call(o, &r, false, timeout_ms(c) * NS_PER_MS, &arena, &answer, NULL) ==
 		     ERROR_OK &&
-	     answer.list_locks.count > 0 && answer.list_locks.locks[0].mode == WIRE_LOCK_SHARED;
+	     answer.list_locks.count > 0;
 	arena_release(&arena);
 	return is;
 }
 
-int semaphore_users_fetch(const struct cli *c, struct chubby_operator *o, struct arena *arena,
-			  struct semaphore_users *u)
+static int users_fetch(struct lock_view *v, const char *directory)
 {
-	char *path = mem_format("%s/" SLOTS_NAME, c->arguments[0]);
-	struct slots_walk w = {c, o, arena, u, 0, false};
-	struct lock_walk walk = {.path = c->arguments[0], .visit = slot_visit, .context = &w};
+	char *path = mem_format("%s/" SLOTS_NAME, directory);
+	struct semaphore_users *u = v->users;
+	struct slots_walk w = {v->cli, v->master, v->arena, u, 0, false};
+	struct lock_walk walk = {.path = directory, .visit = slot_visit, .context = &w};
 	struct whole_lock count = {0};
-	int status = is_shared(c, o, path) ? lock_fetch(c, o, bytes_of_text(path), arena, &count)
-					   : 0;
+	int status = 0;
 
+	if (was_locked(v->cli, v->master, path))
+		status = lock_fetch(v->cli, v->master, bytes_of_text(path), v->arena, &count);
 	free(path);
-	if (status != 0 || !count.found || count.status.mode != WIRE_LOCK_SHARED)
+	if (status != 0 || !count.found || count.status.mode == WIRE_LOCK_EXCLUSIVE)
 		return status;
 	w.name_at = count.status.path.size - strlen(SLOTS_NAME);
-	status = locks_walk(c, o, &walk);
-	if (status != 0 || !w.has_slots)
+	status = locks_walk(v->cli, v->master, &walk);
+	if (status != 0 || !w.has_slots || (count.status.holder_count == 0 && u->delayed == 0))
 		return status;
 	u->found = true;
-	u->now_unix_ms = walk.now_unix_ms;
+	v->lock.now_unix_ms = walk.now_unix_ms;
 	u->lock.path = (struct bytes){count.status.path.data, w.name_at - 1};
 	u->lock.mode = u->lock.holder_count > 0 ? WIRE_LOCK_EXCLUSIVE : WIRE_LOCK_FREE;
 	u->lock.holders = u->holders;
-	waiters_find(&count.status, arena, u);
+	u->lock.instance = v->lock.status.instance;
+	if (count.status.holder_count > 0)
+		waiters_find(&count.status, v->arena, u);
+	v->lock.status = u->lock;
 	return 0;
+}
+
+int lock_view_fetch(struct lock_view *v, struct bytes path)
+{
+	char *text = bytes_to_text(path);
+	int status = lock_fetch(v->cli, v->master, path, v->arena, &v->lock);
+
+	v->users = arena_alloc(v->arena, sizeof(*v->users));
+	CHECK(v->users != NULL);
+	memset(v->users, 0, sizeof(*v->users));
+	if (!v->lock.found)
+		v->lock.status.path = path;
+	if (status == 0)
+		status = users_fetch(v, text);
+	free(text);
+	return status;
+}
+
+void print_semaphore(const struct lock_view *v, bool with_holders)
+{
+	const struct wire_lock_status *l = &v->lock.status;
+
+	line_add_path(l->path);
+	line_add("  semaphore, %" PRIu32 " taken, %" PRIu32 " waiting", l->holder_count,
+		 l->waiter_count);
+	if (v->users->delayed > 0)
+		line_add(", %" PRIu32 " in lock-delay, the first for %.1f s more",
+			 v->users->delayed, (double)l->lock_delay_left_ns / NS_PER_S);
+	line_end(2);
+	for (uint32_t i = 0; with_holders && i < l->holder_count; i++) {
+		char role[16];
+
+		snprintf(role, sizeof(role), "slot %" PRIu32, v->users->slots[i]);
+		print_party(role, &l->holders[i], v->lock.now_unix_ms);
+	}
+	for (uint32_t i = 0; i < l->waiter_count; i++)
+		print_party("waiting", &l->waiters[i], v->lock.now_unix_ms);
 }

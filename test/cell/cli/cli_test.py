@@ -63,7 +63,7 @@ def usage(c):
     refused(c, 64, "lock", "--lock-delay", "61s", PATH, "true", says="up to 60s")
     refused(c, 64, "bench", "--clients", "1", says="2 to 256")
     refused(c, 64, "session", "kill", "1", says='"end" only')
-    refused(c, 64, "session", "end", "first", says="no session's number")
+    refused(c, 64, "session", "end", "first", says="not a session ID")
     refused(c, 64, "who", says="usage: chubby who")
     refused(c, 64, "lock", PATH, "--", says='no command behind "--"')
     refused(c, 64, "lock", PATH, "-E", says="-E wants a value")

@@ -1,0 +1,190 @@
+"""`who`, `locks`, `sessions` and `session show` explain holders, in 80 columns on a terminal."""
+import contextlib
+import json
+import os
+import pty
+import re
+import subprocess
+
+from lib import cases, raw, release
+from lib import cell as cells
+from lib.cases import case
+
+A, POOL = "/ls/local/a", "/ls/local/pool"
+LONG = "/ls/local/invoices, credit notes and reminders of the northern sales region"
+
+
+def screen(c, *words, status=0):
+    """Returns what a terminal shows, which must fit 80 columns."""
+    terminal, its_end = pty.openpty()
+    shown = b""
+    with subprocess.Popen([cells.CHUBBY, *map(str, words)], env=c.env, stdout=its_end,
+                          stderr=its_end) as run:
+        os.close(its_end)
+        with contextlib.suppress(OSError):  # EIO marks the end.
+            while more := os.read(terminal, 65536):
+                shown += more
+    os.close(terminal)
+    text = shown.decode().replace("\r", "")
+    print("$ chubby", *words, "\n" + text)
+    assert run.returncode == status and max(map(len, text.splitlines())) <= 80, run.returncode
+    return text
+
+
+def says(text, *phrases):
+    for phrase in phrases:
+        assert phrase in " ".join(text.split()), (phrase, text)
+
+
+def ask(c, *words):
+    return json.loads(c.chubby(*map(str, words), "--json", check=False).stdout or "{}")
+
+
+def acquire(user, *paths, delay_ms=0):
+    for path in paths:
+        handle = user.open(path)
+        user.raw.good("Acquire", raw.pb.AcquireRequest(
+            header=user.header(True), handle=handle, mode=raw.pb.LOCK_EXCLUSIVE,
+            lock_delay_ms=delay_ms))
+
+
+@contextlib.contextmanager
+def sessions(count, cell=None):
+    with cell or cells.Cell(replicas=1) as c, \
+            contextlib.closing(raw.Raw(raw.master_of(c.servers))) as r:
+        yield c, [raw.User(r) for _ in range(count)]
+
+
+@contextlib.contextmanager
+def locking(c, path, *options, role="holders"):
+    """Runs `chubby lock`, and yields its session once it has that role."""
+    with subprocess.Popen([cells.CHUBBY, "lock", *options, path, "--", "cat"], env=c.env,
+                          stdin=subprocess.PIPE) as p:
+        try:
+            yield cells.wait_for(role, lambda: ask(c, "who", path).get(role))[0]["session"]
+        finally:
+            p.terminate()
+
+
+@case
+def cycle():
+    """every command tells holders from waiters, keeps paths whole, and stops at a cycle"""
+    with sessions(2) as (c, (ann, bob)):
+        acquire(ann, A)
+        acquire(bob, LONG, A)
+        acquire(ann, LONG)
+        for words, status in ((["who", A], 0), (["locks"], 0), (["locks", "--graph"], 0),
+                              (["deadlocks"], 1), (["session", "show", ann.id], 0)):
+            text = screen(c, *words, status=status)
+            assert LONG in text and "overdue" not in text
+            says(text, f"session {ann.id}", "has waited")
+        assert [(w["session"], w["path"], w["cycle"]) for w in ask(c, "who", A)["chain"]] == [
+            (ann.id, LONG, False), (bob.id, A, True)]
+        says(screen(c, "sessions"), "SESSION HELD AWAITED", f"{ann.id} 1 1 2")
+        says(c.chubby("sessions").stdout, f"{ann.id} 2 2", "(holds 1, waits for 1)")
+        assert re.search(rf"^  waiting .*, exclusive for \w+, session {bob.id}$",
+                         c.chubby("who", A).stdout, re.M)
+
+
+@case
+def long_chain():
+    """who follows 16 waits, and says where the chain continues"""
+    with sessions(18) as (c, users):
+        for i, user in reversed(list(enumerate(users))):
+            acquire(user, f"{A}{i}", f"{A}{i + 1}")
+        says(screen(c, "who", f"{A}0"), f"`chubby who {A}17`")
+        for first, complete in (0, False), (1, True):
+            told = ask(c, "who", f"{A}{first}")
+            assert len(told["chain"]) == 16 and told["chain_complete"] == complete, told
+
+
+@case
+def overdue():
+    """a holder that does not renew is marked, and then named as the cause of the lock-delay"""
+    with sessions(1) as (c, (other,)):
+        silent = raw.User(other.raw, lease_ms=12000)
+        acquire(silent, A, delay_ms=60000)
+        cells.wait_for("an overdue renewal", lambda: all(
+            h["overdue_ms"] for h in ask(c, "who", A)["holders"]))
+        texts = [c.chubby("who", A, check=False).stdout, screen(c, "locks")]
+        if not ask(c, "who", A)["held"]:
+            raise cases.Late("the session expired before it was inspected")
+        for text in texts:
+            says(text, "renewal overdue by", "the lock passes on in 1m")
+        cells.wait_for("the expiry", lambda: not ask(c, "who", A)["held"])
+        says(screen(c, "who", A, status=1), f"{A} unavailable, in lock-delay",
+             f"{silent.id}: its session expired")
+        told = ask(c, "who", A)
+        assert told["mode"] == "free" and told["lock_delay_cause"]["session"] == silent.id, told
+
+
+@case
+def revoked():
+    """revoke mentions only a real lock-delay, whose cause needs the history"""
+    with sessions(1) as (c, (user,)):
+        for delay_ms, text in (0, "available immediately"), (60000, "lock-delay of 60.0 s"):
+            acquire(user, A, delay_ms=delay_ms)
+            says(c.chubby("revoke", "--yes", "--reason", "wrong input", A).stderr, text)
+        says(screen(c, "who", A, status=1), "was revoked", "wrong input")
+        c.chubby("history-limits", "--holds", "0", "--yes")
+        says(screen(c, "who", A, status=1), "cause unknown")
+
+
+@case
+def semaphore():
+    """the waiters of a semaphore are shown as waiters, and a delayed slot is not called free"""
+    with cells.Cell(replicas=1) as c, \
+            locking(c, POOL, "--slots", "1", "--lock-delay", "60s") as holder:
+        with locking(c, POOL, "--slots", "1", role="waiters") as waiter:
+            text = screen(c, "locks", POOL)
+            assert text.count("  holder ") == text.count("  waiting ") == 1
+            cells.wait_for("the wait", lambda: ask(c, "session", "show", waiter)["awaited"])
+            says(screen(c, "session", "show", waiter), f"waits for {POOL}, semaphore")
+        c.chubby("session", "end", str(holder))
+        says(screen(c, "who", POOL, status=1), "1 in lock-delay", f"{holder}: an operator")
+
+
+@case
+def one_session():
+    """session show lists several pages of locks, and rejects invalid arguments"""
+    with sessions(2) as (c, (busy, idle)):
+        paths = [f"{A}{i:03}" for i in range(300)]
+        acquire(busy, *paths)
+        assert sorted(h["path"] for h in ask(c, "session", "show", busy.id)["held"]) == paths
+        assert len(ask(c, "session", "show", busy.id, paths[7] + "/")["held"]) == 1
+        c.refuses(64, "too many arguments", "session", "end", str(idle.id), A)
+        c.refuses(64, "not a session ID", "session", "show", "abc")
+        c.refuses(2, "no session 1", "session", "show", "1")
+        says(screen(c, "session", "show", idle.id), "does not hold or wait")
+
+
+@case
+def team():
+    """without the role look, session show lists only locks that the caller may see"""
+    with cells.Cell(replicas=1, tls=True) as c:
+        c.certificate("ann")
+        c.chubby("mkdir", "/ls/local/acl")
+        c.chubby("put", "/ls/local/acl/look", "spiffe://local/client/bob")
+        ann = c.tls_of("ann")
+        with locking(c, A) as holder:
+            told = json.loads(c.chubby("session", "show", str(holder), "--json", tls=ann).stdout)
+            assert [h["path"] for h in told["held"]] == [A] and not told["complete"], told
+            c.chubby("acl", "set", A, "--read", "look", "--write", "look")
+            r = c.chubby("session", "show", str(holder), tls=ann, check=False)
+            assert (r.returncode, r.stdout) == (2, ""), r
+
+
+@cases.nightly_case
+def old_cell():
+    """against an older cell, the commands work and say which answers need an upgrade"""
+    old = os.path.join(release.built(), "daemon", "chubbyd")
+    cell = cells.Cell(1, maker=old, web=False)
+    cell.programs = {1: old}
+    with sessions(2, cell) as (c, (ann, bob)):
+        acquire(ann, A)
+        acquire(bob, LONG, A)
+        for words in ["who", A], ["locks"], ["sessions"], ["session", "show", str(bob.id)]:
+            says(screen(c, *words), str(bob.id))
+            says(c.chubby(*words).stderr, "upgrade the cell")
+        told = ask(c, "session", "show", bob.id)
+        assert [p["path"] for p in told["held"] + told["awaited"]] == [LONG, A], told
