@@ -18,7 +18,7 @@ subdir('zookeeper/export')
 
 # A library of its own, so that a test can judge clocks that this host does not have.
 clock_watch = static_library('clock_watch', files('replica/common/clock_watch.c', 'config/config.c',
-    'config/setting_table.c'),
+    'config/directory_list.c', 'config/setting_table.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [wire_dep])
 clock_watch_dep = declare_dependency(link_with: clock_watch,
   include_directories: [lib_inc, daemon_inc], dependencies: [support_dep, wire_dep])
@@ -28,10 +28,11 @@ audit_lib = static_library('audit', files('replica/report/audit.c', 'replica/rep
   include_directories: [lib_inc, daemon_inc], dependencies: [cell_dep, threads_dep])
 board_lib = static_library('board', files('replica/board/board.c', 'replica/board/board_cycles.c',
     'replica/board/board_gateways.c', 'replica/board/board_lookup.c', 'replica/board/board_queues.c',
-    'replica/board/board_history.c', 'replica/board/board_json.c', 'replica/board/board_recipes.c'),
+    'replica/board/board_history.c', 'replica/board/board_json.c', 'replica/board/board_recipes.c',
+    'replica/board/board_slots.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [base_dep])
 board_dep = declare_dependency(link_with: board_lib, include_directories: [lib_inc, daemon_inc],
-  dependencies: [cell_dep, wire_dep, threads_dep])
+  dependencies: [cell_dep, master_dep, wire_dep, threads_dep])
 audit_dep = declare_dependency(link_with: audit_lib, include_directories: [lib_inc, daemon_inc],
   dependencies: [cell_dep, support_dep])
 
@@ -62,7 +63,7 @@ chubbyd_exe = executable('chubbyd',
   files('replica/admission.c', 'replica/report/meters.c', 'replica/backup/backup_copy.c', 'replica/backup/backup_directory.c', 'replica/backup/backup_thread.c',
         'replica/backup/backups.c', 'replica/engine_output.c', 'replica/disk.c', 'replica/disk_wait.c', 'replica/posted_events.c',
         'replica/report/disk_watch.c', 'replica/report/health_log.c',
-        'replica/report/metrics.c', 'replica/report/survey.c',
+        'replica/report/metrics.c', 'replica/report/survey.c', 'replica/report/wait_survey.c',
         'replica/report/publish.c', 'replica/reader.c', 'replica/readmission.c', 'replica/reload.c',
         'replica/reclaim.c', 'replica/replica.c', 'replica/discovery.c', 'replica/report/slow.c', 'replica/snapshots.c', 'replica/start.c', 'replica/report/master_changes.c'),
   include_directories: [lib_inc, daemon_inc],

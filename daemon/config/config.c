@@ -6,6 +6,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
+#include "config/directory_list.h"
 #include "config/setting_table.h"
 #include "wire/message.h"
 #include "wire/path.h"
@@ -41,6 +42,7 @@ void config_release(struct config *c)
 	free(c->tls);
 	free(c->tls_peer);
 	free(c->audit_log);
+	free(c->wait_alert_directories);
 	*c = (struct config){0};
 }
 
@@ -100,6 +102,13 @@ static const char *web_trouble(const char *text)
 	return text[0] == '\0' ? NULL : listen_trouble(text);
 }
 
+static const char *directories_trouble(const char *text)
+{
+	struct directory_list list;
+
+	return directory_list_parse(text, &list);
+}
+
 /* ---- the table ------------------------------------------------------------------------------ */
 
 static const char *const pages_words[] = {"all", "metrics", "local", NULL};
@@ -134,6 +143,8 @@ static const struct setting settings[] = {
 	WORD("log-level", log_level, .live = true, .words = setting_log_levels),
 	WORD("log-format", log_format, .live = true, .words = setting_log_formats),
 	NUMBER("slow-ms", slow_ms, .live = true),
+	TEXT("wait-alert-directories", wait_alert_directories, .live = true, .list = true,
+	     .check = directories_trouble),
 	TIME("client-expiry-warning", client_expiry_warning_s, .live = true, .allows_zero = true),
 	TIME("stop-wait", stop_wait_s, .live = true, .allows_zero = true),
 	FLAG("insecure-plaintext-beyond-loopback", insecure_plaintext_beyond_loopback),

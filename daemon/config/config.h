@@ -86,6 +86,7 @@ struct config {
 	int64_t slow_ms; /* changes that take longer are logged; 0: none */
 	/* Client certificates that expire within this time are reported; 0: none are. */
 	int64_t client_expiry_warning_s;
+	char *wait_alert_directories; /* owned; see directory_list.h; NULL: none */
 };
 
 void config_init(struct config *c);

@@ -36,6 +36,7 @@ static const struct option options[] = {
 	{"log-format", required_argument, NULL, 0},
 	{"slow-ms", required_argument, NULL, 0},
 	{"client-expiry-warning", required_argument, NULL, 0},
+	{"wait-alert-directories", required_argument, NULL, 0},
 	{"stop-wait", required_argument, NULL, 0},
 	{"core-files", required_argument, NULL, 0},
 	{"insecure-plaintext-beyond-loopback", required_argument, NULL, 0},

@@ -15,7 +15,7 @@ master_lib = static_library('master',
     'watch/changes.c', 'watch/events.c', 'watch/watches.c',
     'proposals/propose.c', 'proposals/feeds.c', 'cache/leases.c', 'cache/readers.c', 'cache/terms.c',
     'access/access.c', 'access/acl_index.c', 'access/rights.c',
-    'proposals/admission.c',
+    'census.c', 'proposals/admission.c',
     'calls/audit.c', 'proposals/batches.c', 'calls/callers.c', 'calls/order.c', 'calls/output.c', 'calls/pending.c', 'calls/quota.c', 'calls/slow.c'),
   include_directories: [lib_inc, daemon_inc])
 master_dep = declare_dependency(link_with: master_lib, include_directories: daemon_inc,

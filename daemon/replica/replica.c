@@ -249,6 +249,7 @@ static void release(struct replica *r)
 	free(r->meters);
 	free(r->damage_notice);
 	survey_release(&r->survey);
+	wait_survey_release(&r->wait_survey);
 	free(r->machine_notice);
 }
 

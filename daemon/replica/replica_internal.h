@@ -100,6 +100,7 @@ struct replica {
 	struct engine *engine;
 	struct net *net;
 	struct survey survey;
+	struct wait_survey wait_survey;
 	struct web *web;
 	struct meters *meters; /* owned */
 	struct board *board;   /* owned; NULL while nobody looks */

@@ -264,6 +264,27 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyDeadlock"}', value: 1}]
+  - name: a client starves in one named directory, while another has only short waits
+    interval: 30s
+    input_series:
+      - {series: 'chubby_directory_longest_wait_seconds{job="chubby",cell="c",instance="1",directory="/billing"}', values: '0+30x200'}
+      - {series: 'chubby_directory_longest_wait_seconds{job="chubby",cell="c",instance="2",directory="/billing"}', values: '0x200'}
+      - {series: 'chubby_directory_longest_wait_seconds{job="chubby",cell="c",instance="1",directory="/orders"}', values: '290x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, directory) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples: [{labels: '{alertname="ChubbyLongWait",directory="/billing"}', value: 1}]
+  - name: clients wait outside the named directories, and an election is briefly without a leader
+    interval: 30s
+    input_series:
+      - {series: 'chubby_longest_wait_seconds{job="chubby",cell="c",instance="1"}', values: '86400+30x200'}
+      - {series: 'chubby_queue_waiters{job="chubby",cell="c",instance="1"}', values: '50x200'}
+      - {series: 'chubby_directory_longest_wait_seconds{job="chubby",cell="c",instance="2"}', values: '0x200'}
+      - {series: 'chubby_directory_longest_wait_seconds{job="chubby",cell="c",instance="1",directory="/db"}', values: '0x10 86400x2 0x180'}
+    promql_expr_test:
+      - expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])'
+        eval_time: 30m
+        exp_samples: []
   - name: files were damaged
     interval: 30s
     input_series:

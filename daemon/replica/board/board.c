@@ -300,7 +300,8 @@ static bool next_session(struct board *b, const struct cell *cell)
 	b->after = s->id.n;
 	return !add_element(b, before,
 			    json_add(&b->text, b->written > 0 ? "," : "") &&
-				    board_add_session_row(&b->text, cell, s));
+				    board_add_session_row(&b->text, cell, s) &&
+				    json_add(&b->text, "}"));
 }
 
 static void next_stage(struct board *b)

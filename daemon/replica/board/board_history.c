@@ -5,13 +5,15 @@
 #include "base/check.h"
 #include "base/formats/json.h"
 #include "replica/board/board_json.h"
+#include "replica/board/board_recipes.h"
 #include "wire/path.h"
 
 /* Size from which on no hold is begun. The maximum has room for the longest lock and one hold. */
 #define TEXT_ENOUGH_BYTES ((size_t)48 << 10)
 #define TEXT_MAX_BYTES ((size_t)1 << 20)
 
-static bool add_hold(struct buffer *b, const struct past_hold *h)
+/* `path` is empty unless the hold is that of a slot or a shard. */
+static bool add_hold(struct buffer *b, const struct past_hold *h, struct bytes path)
 {
 	/* The names of `chubby history --json`. */
 	static const char *const ends[] = {
@@ -34,25 +36,74 @@ static bool add_hold(struct buffer *b, const struct past_hold *h)
 			known ? ends[h->end] : "unknown", h->pid) &&
 	       json_text(b, h->host) && json_add(b, ",\"command\":") && json_text(b, h->command) &&
 	       json_add(b, ",\"reason\":") && json_text(b, h->reason) &&
-	       board_add_owner(b, h->owner) && json_add(b, "}");
+	       board_add_owner(b, h->owner) &&
+	       (path.size == 0 || (json_add(b, ",\"path\":") && json_text(b, path))) &&
+	       json_add(b, "}");
 }
 
-static bool add_holds(struct buffer *b, const struct cell *cell, struct bytes path,
-		      uint64_t instance)
-{
-	const struct history_query q = {.path = path,
-					.before = UINT64_MAX,
-					.ended_before = {UINT64_MAX},
-					.instance = instance,
-					.until_unix_ms = INT64_MAX};
-	struct past_hold holds[BOARD_HOLDS_MAX + 1];
-	const uint32_t found = cell_history_find(cell, &q, BOARD_HOLDS_MAX + 1, holds);
-	bool fits = json_add(b, ",\"holds\":[");
-	uint32_t i;
+/* The history of a lock, merged with those of its slots or shards. */
+struct merge {
+	const struct cell *cell;
+	enum board_reveal reveal;
+	struct bytes path;
+	struct board_parts parts;
+	/* The number of the next hold of each part, and then of the lock itself. 0: none. */
+	uint64_t next[BOARD_PARTS_MAX + 1];
+};
 
-	for (i = 0; fits && i < found && i < BOARD_HOLDS_MAX && b->size < TEXT_ENOUGH_BYTES; i++)
-		fits = json_add(b, i > 0 ? "," : "") && add_hold(b, &holds[i]);
-	return fits && json_add(b, "],\"more\":%s", i < found ? "true" : "false");
+static bool may_reveal(enum board_reveal reveal, const struct node *n)
+{
+	return reveal == BOARD_REVEAL_ALL ||
+	       (reveal == BOARD_REVEAL_PUBLIC && n != NULL && node_acl(n)[ACL_READ].size == 0);
+}
+
+static struct bytes path_at(const struct merge *m, uint32_t i, char ret_text[BOARD_PART_PATH_BYTES])
+{
+	return i < m->parts.count ? board_part_path(&m->parts, i, ret_text) : m->path;
+}
+
+/* Returns the path's latest hold below that number, or zeros. Each slot has its own ACL. */
+static struct past_hold hold_before(const struct merge *m, struct bytes path, uint64_t before)
+{
+	const struct node *n = cell_node_shown_at(m->cell, path);
+	const struct history_query q = {
+		.path = path,
+		.before = before,
+		.ended_before = {UINT64_MAX},
+		.instance = m->reveal != BOARD_REVEAL_ALL && n != NULL ? n->instance : 0,
+		.until_unix_ms = INT64_MAX,
+	};
+	struct past_hold hold;
+
+	if (may_reveal(m->reveal, n) && cell_history_find(m->cell, &q, 1, &hold) == 1)
+		return hold;
+	return (struct past_hold){0};
+}
+
+static bool add_holds(struct buffer *b, struct merge *m)
+{
+	char text[BOARD_PART_PATH_BYTES];
+	bool fits = json_add(b, ",\"holds\":[");
+	uint32_t latest = 0;
+
+	for (uint32_t i = 0; i <= m->parts.count; i++)
+		m->next[i] = hold_before(m, path_at(m, i, text), UINT64_MAX).number;
+	for (uint32_t shown = 0; fits; shown++) {
+		struct past_hold hold;
+		struct bytes path;
+
+		for (uint32_t i = 0; i <= m->parts.count; i++)
+			latest = m->next[i] > m->next[latest] ? i : latest;
+		if (m->next[latest] == 0 || shown == BOARD_HOLDS_MAX ||
+		    b->size >= TEXT_ENOUGH_BYTES)
+			break;
+		path = path_at(m, latest, text);
+		hold = hold_before(m, path, m->next[latest] + 1);
+		fits = json_add(b, shown > 0 ? "," : "") &&
+		       add_hold(b, &hold, latest < m->parts.count ? path : BYTES_NONE);
+		m->next[latest] = hold_before(m, path, hold.number).number;
+	}
+	return fits && json_add(b, "],\"more\":%s", m->next[latest] != 0 ? "true" : "false");
 }
 
 const char *board_inner_path(const struct cell *cell, struct bytes full_path,
@@ -87,10 +138,11 @@ bool board_history(const struct cell *cell, struct bytes full_path, enum board_r
 	CHECK(n != NULL && n->lock != NULL && lock_is_in_use(n->lock)
 		      ? board_add_lock(b, cell, n, false)
 		      : json_add(b, "null"));
-	if (reveal == BOARD_REVEAL_ALL)
-		CHECK(add_holds(b, cell, path, 0));
-	else if (reveal == BOARD_REVEAL_PUBLIC && n != NULL && node_acl(n)[ACL_READ].size == 0)
-		CHECK(add_holds(b, cell, path, n->instance));
+	if (may_reveal(reveal, n))
+		CHECK(add_holds(b, &(struct merge){.cell = cell,
+						   .reveal = reveal,
+						   .path = path,
+						   .parts = board_parts_of(cell, n)}));
 	else
 		CHECK(json_add(b, ",\"holds\":null"));
 	CHECK(json_add(b, "}\n"));

@@ -1,4 +1,4 @@
-/* The answer to /history.json: the state of one lock, and its latest holds. */
+/* The answer to /history.json: the state of one lock, and the latest holds of it and its slots. */
 #ifndef CHUBBY_REPLICA_BOARD_HISTORY_H
 #define CHUBBY_REPLICA_BOARD_HISTORY_H
 

@@ -39,7 +39,7 @@ bool board_add_session(struct buffer *b, const struct cell *cell, struct session
 bool board_add_session_row(struct buffer *b, const struct cell *cell, const struct session *s)
 {
 	return board_add_session(b, cell, s->id) &&
-	       json_add(b, ",\"lock_count\":%u,\"lease_ms\":%" PRId64 ",\"since\":%" PRId64 "}",
+	       json_add(b, ",\"lock_count\":%u,\"lease_ms\":%" PRId64 ",\"since\":%" PRId64,
 			s->lock_count, s->lease_ns / NS_PER_MS, s->created_unix_ms);
 }
 

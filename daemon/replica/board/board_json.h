@@ -21,7 +21,7 @@ bool board_add_lock(struct buffer *b, const struct cell *cell, const struct node
  * what only the graph of waits needs, so its work does not depend on the length of the queue. */
 bool board_add_lock_part(struct buffer *b, const struct cell *cell, const struct node *n,
 			 uint32_t first, uint32_t count);
-/* Adds an object for a list of sessions. */
+/* Opens an object for a list of sessions, which the caller closes. */
 bool board_add_session_row(struct buffer *b, const struct cell *cell, const struct session *s);
 /* Adds the whole answer to a wrong question. */
 bool board_add_refusal(struct buffer *b, const char *trouble);

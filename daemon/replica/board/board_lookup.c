@@ -7,18 +7,23 @@
 #include "base/check.h"
 #include "base/formats/json.h"
 #include "base/units.h"
+#include "cell/session_locks.h"
+#include "master/census.h"
 #include "replica/board/board_json.h"
 #include "replica/board/board_recipes.h"
+#include "replica/board/board_slots.h"
 
 /* No row is begun from this size on. The maximum has room for the longest row. */
 #define TEXT_ENOUGH_BYTES ((size_t)48 << 10)
 #define TEXT_MAX_BYTES ((size_t)2 << 20)
 #define PARTIES_LISTED 3       /* holders, and as many waiters, in the row of a list */
 #define RECIPE_VISITS_MAX 8192 /* for the summaries of one page */
+#define COUNTED_PER_VISIT 8    /* holds and waits that take as long to count as one visit */
 #define NEARLY_FULL_PERCENT 80
 
 /* One page of a list while it is written. */
 struct listing {
+	const struct board_source *from;
 	const struct cell *cell;
 	struct buffer *text;
 	struct bytes prefix; /* of paths inside the cell; at least "/" */
@@ -182,15 +187,32 @@ static bool list_lock(struct listing *l, const struct node *n)
 	return true;
 }
 
+/* The waiters of semaphores are not in the cell's index, so this merges the two sorted lists. */
+static const struct node *next_lock(const struct listing *l, struct bytes after, bool awaited,
+				    const struct awaited_semaphores *semaphores, uint32_t *taken)
+{
+	const struct node *n = cell_used_lock_after(l->cell, after, awaited);
+
+	if (*taken < semaphores->count &&
+	    (n == NULL || bytes_compare(semaphores->files[*taken]->path, n->path) <= 0))
+		return semaphores->files[(*taken)++];
+	return n;
+}
+
 static void list_locks(struct listing *l, struct bytes after, bool awaited)
 {
 	uint8_t position[WEB_ARGUMENT_MAX_BYTES + 1], text[CELL_PATH_MAX_BYTES];
+	struct awaited_semaphores semaphores = {.is_complete = true};
+	uint32_t taken = 0;
 	const struct node *n;
 
 	if (bytes_compare(after, l->prefix) < 0)
 		after = before_prefix(l->prefix, position);
-	CHECK(json_add(l->text, "{\"rows\":["));
-	while ((n = cell_used_lock_after(l->cell, after, awaited)) != NULL) {
+	if (awaited)
+		board_find_semaphores(l->from, l->prefix, after, &semaphores);
+	CHECK(json_add(l->text, "{\"all_semaphores\":%s,\"rows\":[",
+		       semaphores.is_complete ? "true" : "false"));
+	while ((n = next_lock(l, after, awaited, &semaphores, &taken)) != NULL) {
 		const struct bytes path = path_alias(n->path, n->instance, text);
 
 		if (!starts_with(path, l->prefix)) {
@@ -214,21 +236,43 @@ static const char *show_lock(struct listing *l, struct bytes full_path, uint64_t
 	const struct node *n = trouble == NULL ? cell_node_shown_at(l->cell, path) : NULL;
 	const struct lock *lock = n != NULL ? n->lock : NULL;
 	const uint64_t next = first + BOARD_PAGE_ROWS;
+	uint32_t slot_rows;
 
 	if (trouble != NULL)
 		return trouble;
 	if (first > CELL_WAITERS_MAX)
 		return "the argument after is beyond the longest possible queue";
-	CHECK(json_add(l->text, "{\"rows\":["));
+	CHECK(json_add(l->text, "{\"slots\":"));
+	slot_rows = board_add_slots(l->text, l->from, n, (uint32_t)first);
+	CHECK(json_add(l->text, ",\"rows\":["));
 	if (lock != NULL && lock_is_in_use(lock))
 		CHECK(board_add_lock_part(l->text, l->cell, n, (uint32_t)first, BOARD_PAGE_ROWS));
 	end_numbered_page(l,
-			  lock != NULL && (next < lock->holder_count || next < lock->waiter_count),
+			  next < slot_rows || (lock != NULL && (next < lock->holder_count ||
+								next < lock->waiter_count)),
 			  next);
 	return NULL;
 }
 
 /* ---- sessions ------------------------------------------------------------------------------- */
+
+/* Counts as ListSessions does, and returns the number of holds and waits that it has visited. */
+static uint32_t add_session(struct listing *l, const struct session *s)
+{
+	struct master *master = l->from->master;
+	const uint32_t in_lines = master != NULL ? master_line_waits_of(master, s->id) : 0;
+	struct session_lock at = {0};
+	uint32_t awaited = 0, visited = in_lines;
+
+	if (cell_lock_totals(l->cell).waiters > 0)
+		at = session_lock_from(l->cell, s->id, 0, (struct handle_id){0});
+	for (; at.node != NULL; at = session_lock_next(&at), visited++)
+		awaited += !at.holds;
+	CHECK(board_add_session_row(l->text, l->cell, s) &&
+	      json_add(l->text, ",\"held_count\":%u,\"awaited_count\":%u}", s->lock_count - awaited,
+		       awaited + in_lines));
+	return visited;
+}
 
 static void list_sessions(struct listing *l, uint64_t after)
 {
@@ -239,7 +283,7 @@ static void list_sessions(struct listing *l, uint64_t after)
 	if (read_number(l->words, &id) && id != 0)
 		s = cell_session(l->cell, (struct session_id){id});
 	if (s != NULL) {
-		CHECK(board_add_session_row(l->text, l->cell, s));
+		add_session(l, s);
 		end_page(l, BYTES_NONE);
 		return;
 	}
@@ -249,7 +293,7 @@ static void list_sessions(struct listing *l, uint64_t after)
 			if (is_full(l))
 				break;
 			begin_row(l);
-			CHECK(board_add_session_row(l->text, l->cell, s));
+			l->visits += add_session(l, s) / COUNTED_PER_VISIT;
 		}
 		after = s->id.n;
 	}
@@ -278,10 +322,10 @@ static void show_session(struct listing *l, struct session_id id, uint64_t after
 	const struct session *s = cell_session(l->cell, id);
 	uint64_t instance = 0;
 
-	CHECK(json_add(l->text, "{\"session\":") &&
-	      (s != NULL ? board_add_session_row(l->text, l->cell, s)
-			 : json_add(l->text, "null")) &&
-	      json_add(l->text, ",\"rows\":["));
+	CHECK(json_add(l->text, "{\"session\":%s", s != NULL ? "" : "null"));
+	if (s != NULL)
+		add_session(l, s);
+	CHECK(json_add(l->text, ",\"rows\":["));
 	while (s != NULL && (instance = session_lock_after(s, after)) != 0 && !is_full(l) &&
 	       l->visits++ < BOARD_PAGE_VISITS) {
 		const struct node *n = cell_node(l->cell, instance);
@@ -369,14 +413,17 @@ static const char *answer(struct listing *l, const struct web_question *q)
 	return NULL;
 }
 
-bool board_lookup(const struct cell *cell, const struct web_question *q, enum board_reveal reveal,
-		  struct buffer *ret_text)
+bool board_lookup(const struct board_source *from, const struct web_question *q,
+		  enum board_reveal reveal, struct buffer *ret_text)
 {
-	struct listing l = {.cell = cell, .text = ret_text, .prefix = bytes_of_text("/")};
+	struct listing l = {.from = from,
+			    .cell = from->cell,
+			    .text = ret_text,
+			    .prefix = bytes_of_text("/")};
 	const char *trouble;
 
 	if (q->kind == WEB_HISTORY)
-		return board_history(cell, q->subject, reveal, ret_text);
+		return board_history(from->cell, q->subject, reveal, ret_text);
 	buffer_init(ret_text, TEXT_MAX_BYTES);
 	trouble = answer(&l, q);
 	if (trouble != NULL)

@@ -9,15 +9,22 @@
 #ifndef CHUBBY_REPLICA_BOARD_LOOKUP_H
 #define CHUBBY_REPLICA_BOARD_LOOKUP_H
 
+#include "master/master.h"
 #include "replica/board/board_history.h"
 #include "web/web.h"
 
 #define BOARD_PAGE_ROWS 25
 #define BOARD_PAGE_VISITS 2048
 
+struct board_source {
+	const struct cell *cell;
+	struct master *master; /* NULL unless this replica serves as the master */
+	struct moment at;
+};
+
 /* Makes `ret_text`, which the caller releases. False: the question is wrong, and the text says why.
  * `reveal` applies to histories. */
-bool board_lookup(const struct cell *cell, const struct web_question *q, enum board_reveal reveal,
-		  struct buffer *ret_text);
+bool board_lookup(const struct board_source *from, const struct web_question *q,
+		  enum board_reveal reveal, struct buffer *ret_text);
 
 #endif

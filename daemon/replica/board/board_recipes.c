@@ -18,7 +18,7 @@ static const struct kind {
 	const char *other_lock; /* a further file that the recipe locks, or NULL */
 } kinds[] = {
 	{"semaphore", SLOTS_NAME, SLOT_PREFIX, 1, SLOTS_MAX, NULL},
-	{"shards", SHARDS_NUMBER_FILE, SHARD_PREFIX, 0, 1024, SHARDS_GATE},
+	{"shards", SHARDS_NUMBER_FILE, SHARD_PREFIX, 0, BOARD_PARTS_MAX, SHARDS_GATE},
 };
 
 struct recipe {
@@ -76,6 +76,44 @@ static bool recognize(const struct cell *cell, const struct node *directory, str
 		return false;
 	*ret = (struct recipe){0};
 	return true;
+}
+
+bool board_is_election(const struct cell *cell, const struct node *n)
+{
+	struct recipe r;
+
+	return recognize(cell, n, &r) && r.kind == NULL;
+}
+
+struct board_parts board_parts_of(const struct cell *cell, const struct node *directory)
+{
+	if (directory == NULL || directory->kind != NODE_DIRECTORY || directory->parent == 0 ||
+	    directory->znode != NULL)
+		return (struct board_parts){0};
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+		const struct kind *k = &kinds[i];
+		const struct node *n = child(cell, directory, k->file);
+
+		if (n != NULL && n->kind == NODE_FILE && n->lock != NULL &&
+		    n->lock->mode != LOCK_EXCLUSIVE)
+			return (struct board_parts){.directory = directory,
+						    .file = n,
+						    .prefix = k->prefix,
+						    .first = k->first,
+						    .count = k->most,
+						    .is_semaphore = k->most == SLOTS_MAX};
+	}
+	return (struct board_parts){0};
+}
+
+struct bytes board_part_path(const struct board_parts *parts, uint32_t index,
+			     char ret_text[BOARD_PART_PATH_BYTES])
+{
+	const struct bytes path = parts->directory->path;
+
+	(void)snprintf(ret_text, BOARD_PART_PATH_BYTES, "%.*s/%s%" PRIu32, (int)path.size,
+		       (const char *)path.data, parts->prefix, parts->first + index);
+	return bytes_of_text(ret_text);
 }
 
 const struct node *board_recipe_of(const struct cell *cell, const struct node *n)

@@ -23,6 +23,8 @@ struct readings {
 	struct wire_resources resources;
 	const struct meters *meters;
 	struct survey_deadlocks deadlocks;
+	struct wait_totals waits;
+	struct directory_list wait_directories;
 	struct wire_expiring_client client;
 	struct quota_reading fullest[QUOTAS_NAMED_MAX]; /* the fullest one comes first */
 	uint32_t quotas_nearly_full;
@@ -84,6 +86,31 @@ static void add_locks(const struct readings *v, struct web_metric_list *list)
 		  "On the master, the number of gateways that have renewed ZooKeeper "
 		  "sessions with it.",
 		  (double)v->gateways);
+}
+
+static void add_waits(const struct readings *v, struct web_metric_list *list)
+{
+	web_gauge(list, "semaphore_waiters",
+		  "On the master, the number of clients waiting for a semaphore slot.",
+		  v->waits.semaphore_waiters);
+	web_gauge(list, "queue_waiters",
+		  "On the master, the number of idle queue workers waiting for a job.",
+		  v->waits.queue_waiters);
+	web_gauge(list, "longest_wait_seconds",
+		  "On the master, the longest current wait for a lock or a semaphore slot, "
+		  "excluding [standbys and idle workers](alerts.md#chubbylongwait). An update "
+		  "takes about a second for every 4,000 contended locks.",
+		  (double)v->waits.longest_ms / 1000);
+	for (uint32_t i = 0; i == 0 || i < v->wait_directories.count; i++) {
+		struct web_metric *m = web_gauge(
+			list, "directory_longest_wait_seconds",
+			"On the master, the longest current wait in each directory of the setting "
+			"`wait-alert-directories`. The `directory` label omits `/ls/CELL`. Without "
+			"the setting, there is one series with an empty label and the value 0.",
+			(double)v->waits.longest_below_ms[i] / 1000);
+
+		web_metric_label(m, "directory", v->wait_directories.paths[i]);
+	}
 }
 
 static void add_deadlocks(const struct survey_deadlocks *d, struct web_metric_list *list)
@@ -304,6 +331,7 @@ static void add_all(const struct readings *v, struct web_metric_list *list)
 {
 	add_health(v, list);
 	add_locks(v, list);
+	add_waits(v, list);
 	add_deadlocks(&v->deadlocks, list);
 	add_caches(&v->calls, list);
 	add_calls(v, list);
@@ -359,6 +387,8 @@ void replica_metrics(const struct replica *r, struct web_metric_list *list)
 	struct net_expiring_client client;
 	struct readings v = {
 		.deadlocks = r->survey.deadlocks,
+		.waits = r->wait_survey.totals,
+		.wait_directories = r->wait_survey.directories,
 		.client = replica_expiring_client(r, &client),
 		.is_encrypted = r->config->tls != NULL,
 		.resources = r->resources.latest,

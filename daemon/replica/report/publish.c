@@ -305,6 +305,8 @@ void replica_publish(struct replica *r)
 	publish_members(r, &s);
 	meters_master(r->meters, (struct replica_id){s.master});
 	publish_meters(r, &disk, &s);
+	wait_survey_turn(&r->wait_survey, cell, engine_master(r->engine),
+			 r->config->wait_alert_directories, clock_wall_unix_ms());
 	if (s.master == s.replica)
 		survey_turn(&r->survey, cell, clock_now_ns());
 	else
@@ -320,12 +322,18 @@ void replica_publish(struct replica *r)
 static bool make_answer(void *context, const struct web_question *q, struct buffer *ret_text)
 {
 	const struct replica *r = context;
+	struct master *master = engine_master(r->engine);
+	const struct board_source from = {
+		.cell = engine_cell(r->engine),
+		.master = master != NULL && master_serving(master) ? master : NULL,
+		.at = {.now_ns = clock_now_ns(), .wall_unix_ms = clock_wall_unix_ms()},
+	};
 	enum board_reveal reveal = r->config->tls != NULL ? BOARD_REVEAL_PUBLIC : BOARD_REVEAL_ALL;
 
 	if (web_page_is_open(r->web) &&
 	    (r->config->tls != NULL || !r->config->insecure_plaintext_beyond_loopback))
 		reveal = BOARD_REVEAL_NONE;
-	return board_lookup(engine_cell(r->engine), q, reveal, ret_text);
+	return board_lookup(&from, q, reveal, ret_text);
 }
 
 void replica_board_turn(struct replica *r, int64_t now_ns)

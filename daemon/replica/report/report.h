@@ -4,6 +4,7 @@
  *   publish.c         answers `chubby status`; figures for the web pages; a message for systemd
  *   metrics.c         declares the metrics
  *   survey.c          finds deadlocks for the metrics
+ *   wait_survey.c     finds the longest waits for the metrics
  *   meters.c          counts of its own work, and the latest events
  *   audit.c           who did what, in a file
  *   master_changes.c  logs who is master
@@ -19,6 +20,7 @@
 #include "replica/board/board.h"
 #include "replica/report/meters.h"
 #include "replica/report/survey.h"
+#include "replica/report/wait_survey.h"
 #include "support/service.h"
 #include "replica/report/disk_watch.h"
 

@@ -51,7 +51,8 @@ function recipeRow(r, now) {
 		: `semaphore, ${r.taken} of ${r.size} slots taken`, r.delayed ? `${number(r.delayed)} in lock-delay` : "",
 	shards && r.awaited ? `${number(r.awaited)} awaited` : ""].filter(Boolean).join(", ");
 	const others = r.holders.reduce((n, p) => n - p.part_count, r.taken);
-	return pathRow(r.full_path, make("div", about, {class: r.delayed || (shards && r.taken < r.size) ? "warn-text" : "faint"}),
+	return pathRow(r.full_path, make("div", about, {class: r.delayed || (shards && r.taken < r.size) ? "warn-text" : "faint"},
+		" · ", linkTo("lock", {path: r.full_path}, "details")),
 		urlOf("locks", {search: `${r.full_path}/${word}-`}),
 		parties("held by", r.holders.map((p) => party(p, now, p.part_count > 1 ? `, ${p.part_count} ${word}s` : `, ${word} ${p.first_part}`)),
 			r.holders.length, others > 0 ? `and ${plural(others, word, `${word}s`)} at others` : ""),
@@ -75,6 +76,8 @@ function drawLocks(page) {
 	/* A free lock is in no list, but it may have a history. */
 	at("look-up").hidden = !/^\/ls\/[^/]+\/.*[^/]$/.test(search) || page.rows.length > 0;
 	at("look-up").href = urlOf("lock", {path: search});
+	if (!page.all_semaphores)
+		return "Semaphores with waiters may be missing. Search for a path prefix, or use the master's page.";
 	return pageNote(page, search !== "" ? "No lock in use matches."
 		: argument("awaited") === "1" ? "Nobody waits for a lock." : "Nobody holds a lock.");
 }
@@ -102,7 +105,8 @@ const ENDS = {released: "released", session_closed: "released", session_expired:
 
 function whoCell(p) {
 	return make("td", null, {}, linkTo("session", {id: p.session}, make("bdi", nameOf(p))), " ",
-		make("bdi", whereOf(p), {class: "faint"}));
+		make("bdi", whereOf(p), {class: "faint"}),
+		...(p.path ? [", ", linkTo("lock", {path: full(p.path)}, p.path.split("/").pop())] : []));
 }
 
 const sinceCell = (p, now) => labelled("since", `${clock(p.since)}, for ${span((p.until ?? now) - p.since)}`);
@@ -118,12 +122,23 @@ function waiterRow(p, now) {
 		make("td", null, p.holds.length > 0 ? {"data-label": "holds"} : {}, ...heldLinks(p)));
 }
 
-function drawLock({rows: [lock]}) {
+function slotsNote(s) {
+	const delayed = s.delayed > 0 ? `, ${number(s.delayed)} in lock-delay` : "";
+	return s.kind === "shards" ? `Shard group: ${plural(s.holder_count, "shard", "shards")} held${delayed}.`
+		: `Semaphore: ${plural(s.holder_count, "slot", "slots")} held${delayed}, ${number(s.waiter_count)} waiting.`;
+}
+
+function lockNote(lock) {
+	const delay = lock.delayed && lock.holder_count === 0 ? " A holder failed or was revoked, so the lock passes on only after the delay." : "";
+	return `Now: ${stateOf(lock)}; ${plural(lock.holder_count, "holder", "holders")}, ${number(lock.waiter_count)} waiting.${delay}`;
+}
+
+function drawLock({rows: [lock], slots}) {
 	const first = Number(argument("after")) + 1;
-	showPage("holders", lock?.holders ?? [], holderRow);
-	showPage("waiters", (lock?.waiters ?? []).map((p, i) => ({...p, position: first + i})), waiterRow);
-	return !lock ? "Free: nobody holds or awaits this lock."
-		: `Now: ${stateOf(lock)}; ${plural(lock.holder_count, "holder", "holders")}, ${number(lock.waiter_count)} waiting.`;
+	const numbered = (of) => (of?.waiters ?? []).map((p, i) => ({mode: "a slot", holds: [], ...p, position: first + i}));
+	showPage("holders", [...slots?.holders ?? [], ...lock?.holders ?? []], holderRow);
+	showPage("waiters", [...numbered(slots), ...numbered(lock)], waiterRow);
+	return [slots && slotsNote(slots), lock && lockNote(lock)].filter(Boolean).join(" ") || "Free: nobody holds or awaits this lock.";
 }
 
 function drawHistory({holds, more}) {

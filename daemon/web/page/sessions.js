@@ -6,7 +6,8 @@ const client = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.command].filter(Bo
 function sessionRow(p) {
 	return make("tr", null, {}, make("td", null, {class: "id"}, linkTo("session", {id: p.session}, String(p.session))),
 		make("td", null, {}, make("bdi", client(p)), make("span", p.claim ? " claim" : "", {class: "faint"})),
-		labelled("principal", p.principal), labelled("locks", number(p.lock_count)), labelled("since", clock(p.since)));
+		labelled("principal", p.principal), labelled("held", number(p.held_count)), labelled("awaited", number(p.awaited_count)),
+		labelled("since", clock(p.since)));
 }
 
 function drawSessions(page) {
@@ -18,7 +19,7 @@ function drawSession(page) {
 	const p = page.session;
 	showCards("session-facts", !p ? [] : [["Client", client(p)], ["Principal", p.principal || "none"],
 		["Since", clock(p.since)], p.claim ? ["Kind", "claim"] : ["Lease", span(p.lease_ms)],
-		["Locks held or awaited", number(p.lock_count)]]);
+		["Locks held", number(p.held_count)], ["Locks awaited", number(p.awaited_count)]]);
 	showLockPage("session-locks", page.rows);
 	return p ? pageNote(page, "This session does not hold or await a lock.") : "This session has ended, or never existed.";
 }

@@ -14,6 +14,7 @@
 #include "replica/board/board_cycles.h"
 #include "replica/board/board_lookup.h"
 #include "replica/board/board_queues.h"
+#include "replica/board/board_slots.h"
 
 #define MANY 100000
 #define STEP_MOST_NS (20 * NS_PER_MS)
@@ -100,7 +101,8 @@ static void assert_page(const struct fixture *f, const char *search, size_t rows
 	struct buffer text;
 	json_t *page;
 
-	assert_true(board_lookup(f->cell, &q, BOARD_REVEAL_NONE, &text));
+	assert_true(board_lookup(&(struct board_source){.cell = f->cell}, &q, BOARD_REVEAL_NONE,
+				 &text));
 	assert_in_time(computed_ns() - began_ns < STEP_MOST_NS);
 	page = json_loadb((const char *)text.data, text.size, 0, NULL);
 	assert_non_null(page);
@@ -533,6 +535,32 @@ static void queue_deleted_under_the_cursors(void **state)
 	}
 }
 
+/* Per-key locks cost the search for semaphores nothing. If it gives up, the page says so. */
+static void semaphore_search_is_bounded(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+	const struct board_source from = {.cell = f->cell};
+	struct entry e = {.kind = ENTRY_NODE_CREATE,
+			  .session = s,
+			  .node_create = {.path = bytes_of_text("/keys"), .kind = NODE_DIRECTORY}};
+	struct awaited_semaphores found;
+	char path[32];
+
+	cell_apply(f->cell, &e, &f->outcome);
+	for (int in_root = 0; in_root < 2; in_root++) {
+		const struct session_id holder = make_session(f);
+
+		for (int i = 0; i <= 4 * BOARD_PAGE_VISITS; i++) {
+			(void)snprintf(path, sizeof(path), "%s/%05d", in_root ? "" : "/keys", i);
+			quick_acquire(f, holder, quick_file(f, holder, path), 1);
+		}
+		board_find_semaphores(&from, bytes_of_text("/"), BYTES_NONE, &found);
+		assert_int_equal(found.count, 0);
+		assert_int_equal(found.is_complete, !in_root);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -544,6 +572,8 @@ int main(void)
 						fixture_teardown),
 		cmocka_unit_test_setup_teardown(many_locks, fixture_setup, fixture_teardown),
 		cmocka_unit_test_setup_teardown(searches_are_bounded, fixture_setup,
+						fixture_teardown),
+		cmocka_unit_test_setup_teardown(semaphore_search_is_bounded, fixture_setup,
 						fixture_teardown),
 		cmocka_unit_test_setup_teardown(tangled_first, fixture_setup, fixture_teardown),
 		cmocka_unit_test_setup_teardown(cell_changes_meanwhile, fixture_setup,

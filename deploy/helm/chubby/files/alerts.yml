@@ -248,6 +248,17 @@ groups:
           action: "Run `chubby deadlocks`, and stop one client of each cycle."
           runbook: docs/alerts.md#chubbydeadlock
 
+      - alert: ChubbyLongWait
+        # Replicas name only the directories of their setting `wait-alert-directories`. Standbys
+        # count while an election has no leader, so `for` must exceed the longest lock-delay.
+        expr: max by (cell, directory) (chubby_directory_longest_wait_seconds) > 300
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A client of cell {{ $labels.cell }} has been waiting in {{ $labels.directory }} for {{ $value | humanizeDuration }}."
+          action: "Run `chubby top` to find the lock, and `chubby who` to see its holder."
+          runbook: docs/alerts.md#chubbylongwait
+
       - alert: ChubbyClientsLimited
         expr: sum by (cell) (increase(chubby_refusals_total{reason="RESOURCE_EXHAUSTED"}[10m])) > 10
         labels: {severity: ticket}

@@ -1,0 +1,41 @@
+#include "config/directory_list.h"
+
+#include <string.h>
+
+#include "wire/path.h"
+
+static const char *add(struct directory_list *list, struct bytes full)
+{
+	const char *error = NULL;
+	struct bytes cell, path;
+
+	while (full.size > 1 && strchr(" /", full.data[full.size - 1]) != NULL)
+		full.size--;
+	if (path_parse(full, &cell, &path, &error) != ERROR_OK)
+		return error;
+	/* Prometheus does not accept two series with the same label. */
+	for (uint32_t i = 0; i < list->count; i++) {
+		if (bytes_equal(list->paths[i], path))
+			return NULL;
+	}
+	if (list->count == DIRECTORY_LIST_MAX)
+		return "at most 16 directories are allowed";
+	list->paths[list->count++] = path;
+	return NULL;
+}
+
+const char *directory_list_parse(const char *text, struct directory_list *ret_list)
+{
+	struct directory_list list = {0};
+
+	for (text += strspn(text, ", "); *text != '\0'; text += strspn(text, ", ")) {
+		const size_t size = strcspn(text, ",");
+		const char *error = add(&list, (struct bytes){(const uint8_t *)text, size});
+
+		if (error != NULL)
+			return error;
+		text += size;
+	}
+	*ret_list = list;
+	return NULL;
+}
