@@ -96,6 +96,13 @@ static void answer(struct host *h, uint64_t call, const struct reply *r)
 	CHECK((unsigned)r->error < HOST_ERRORS);
 	h->tally.answers[r->error]++;
 	h->reply = *r;
+	if (r->kind == MESSAGE_HISTORY || r->kind == MESSAGE_LIST_LOCKS) {
+		struct bytes *next = r->kind == MESSAGE_HISTORY ? &h->reply.history.next_cursor
+								: &h->reply.list_locks.next_cursor;
+
+		if (next->size > 0)
+			next->data = memcpy(h->cursor, next->data, next->size);
+	}
 	encode(h, call, r);
 }
 

@@ -38,7 +38,8 @@ struct host {
 	bool has_to_save;
 	uint64_t write; /* the last one that is not durable yet; 0: none */
 	uint64_t calls;
-	struct reply reply; /* the last answer, without its texts and arrays */
+	struct reply reply;                    /* the last answer, without its texts and arrays */
+	uint8_t cursor[WIRE_CURSOR_MAX_BYTES]; /* keeps its `next_cursor` valid */
 	struct buffer request_bytes, reply_bytes;
 	int64_t memory_before;
 	struct figures figures;

@@ -16,6 +16,33 @@ static void begin(struct host *h)
 	host_measure(h);
 }
 
+/* Reads all pages of a ranking and of a recursive history. Returns their number of rows. */
+static uint64_t search_cell(struct host *h, struct bytes principal)
+{
+	const struct bytes root = bytes_of_text("/ls/local");
+	struct request top = {.kind = MESSAGE_LIST_LOCKS,
+			      .principal = principal,
+			      .list_locks = {.path = root, .summary = true}};
+	struct request past = {.kind = MESSAGE_HISTORY,
+			       .principal = principal,
+			       .history = {.path = root, .recursive = true}};
+	uint64_t rows = 0;
+
+	do {
+		host_send(h, 0, top);
+		CHECK(h->reply.error == ERROR_OK);
+		rows += h->reply.list_locks.summary_count;
+		top.list_locks.cursor = h->reply.list_locks.next_cursor;
+	} while (top.list_locks.cursor.size > 0);
+	do {
+		host_send(h, 0, past);
+		CHECK(h->reply.error == ERROR_OK);
+		rows += h->reply.history.count;
+		past.history.cursor = h->reply.history.next_cursor;
+	} while (past.history.cursor.size > 0);
+	return rows;
+}
+
 /* A client without a role lists locks that it may not see. Some share their ACLs. */
 static void list_hidden_locks(struct host *h, uint32_t count, bool share_acls)
 {
@@ -40,6 +67,7 @@ static void list_hidden_locks(struct host *h, uint32_t count, bool share_acls)
 		CHECK(h->reply.error == ERROR_OK && h->reply.list_locks.count == 0);
 		r.list_locks.after = h->reply.list_locks.next;
 	} while (r.list_locks.after != 0);
+	CHECK(search_cell(h, client_name()) == 0);
 }
 
 static void hidden_locks_listed(struct host *h)
@@ -193,6 +221,7 @@ static void history_searched(struct host *h)
 	r.history.until_unix_ms = 1;
 	host_send(h, 0, r);
 	CHECK(h->reply.error == ERROR_OK && h->reply.history.count == 0);
+	CHECK(search_cell(h, operator_name()) > sized(h, HISTORY_HOLDS_MAX));
 }
 
 static void history_erased(struct host *h)

@@ -1,4 +1,5 @@
 /* Requests of operators: list locks and sessions, end a session, ask for rights. */
+#include "master/inspect/search.h"
 #include "master/requests/activity.h"
 #include "master/requests/since.h"
 #include "wire/handle.h"
@@ -222,6 +223,10 @@ void list_locks_request(struct master *m, struct inbound *in)
 	if (!l.viewer.sees_all && !path_allowed(m, r->principal, l.inner, HANDLE_READ, &why) &&
 	    !path_allowed(m, r->principal, l.inner, HANDLE_WRITE, NULL)) {
 		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
+		return;
+	}
+	if (r->list_locks.summary) {
+		summaries_reply(m, in, l.inner);
 		return;
 	}
 	if (r->list_locks.one) {

@@ -1,5 +1,7 @@
 /* Answers who has held a lock, and sets the limits of that history. The cell keeps it. */
 #include "master/master_internal.h"
+#include "master/requests/history_search.h"
+#include "master/requests/since.h"
 #include "wire/handle.h"
 
 #define PAGE_MAX 256u
@@ -25,32 +27,6 @@ static bool has_history(struct master *m, const struct inbound *in)
 }
 
 /* ---- reading ------------------------------------------------------------------------------- */
-
-static struct wire_hold hold_shown(struct master *m, const struct past_hold *h)
-{
-	return (struct wire_hold){
-		.ended_revision = h->ended.n,
-		.ended_unix_ms = h->ended_unix_ms,
-		.who =
-			{
-				.session = h->session,
-				.handle = h->handle,
-				.mode = wire_mode(h->mode),
-				.principal = output_copy(m, h->principal),
-				.host = output_copy(m, h->host),
-				.pid = h->pid,
-				.claim = h->is_claim,
-				.command = output_copy(m, h->command),
-				.since_unix_ms = h->since_unix_ms,
-				.fencing_token = h->token.n,
-				.owner = output_copy(m, h->owner),
-			},
-		.reason = output_copy(m, h->reason),
-		.end = (enum wire_hold_end)h->end,
-		.waiter_count = h->waiter_count,
-		.longest_wait_ms = h->longest_wait_ms,
-	};
-}
 
 /* Adds the holds that are running, the latest first. */
 static void add_running(struct master *m, const struct lock *l, const struct history_query *q,
@@ -121,6 +97,26 @@ static bool query_restrict(struct master *m, const struct inbound *in, const str
 	return true;
 }
 
+/* Returns false if it has answered the call with an error. */
+static bool add_page(struct master *m, const struct inbound *in, const struct history_query *q,
+		     const struct node *n, struct reply *out)
+{
+	const struct request *r = in->r;
+	struct hold_search search = {.path = q->path,
+				     .since_unix_ms = q->since_unix_ms,
+				     .until_unix_ms = q->until_unix_ms,
+				     .abnormal = r->history.abnormal};
+
+	if (r->history.recursive)
+		search.scope = SEARCH_BELOW;
+	else if (r->history.slots && cell_slot_group(m->cell, q->path) != SLOT_GROUP_NONE)
+		search.scope = SEARCH_SLOTS;
+	if (search.scope != SEARCH_EXACT || search.abnormal || r->history.cursor.size > 0)
+		return holds_search(m, in, &search, out);
+	add_holds(m, r, q, n, out);
+	return true;
+}
+
 void history_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
@@ -154,8 +150,10 @@ void history_request(struct master *m, struct inbound *in)
 	out.history.now_unix_ms = in->at->wall_unix_ms;
 	out.history.limits = (struct wire_history_limits){limits.holds, limits.age_ms,
 							  limits.size_bytes};
-	if (q.path.size > 0)
-		add_holds(m, r, &q, n, &out);
+	out.history.inspection_version = WIRE_INSPECTION_VERSION;
+	out.history.master_since_unix_ms = master_since_unix_ms(m, in->at);
+	if (q.path.size > 0 && !add_page(m, in, &q, n, &out))
+		return;
 	if (out.history.complete_after_unix_ms < visible_after_unix_ms)
 		out.history.complete_after_unix_ms = visible_after_unix_ms;
 	if (limits.holds == 0)
