@@ -27,6 +27,7 @@ const struct command *const commands[] = {
 	&command_locks,
 	&command_who,
 	&command_history,
+	&command_top,
 	&command_deadlocks,
 	&command_revoke,
 	&command_reap,

@@ -7,7 +7,7 @@
 
 extern const struct command command_locks, command_who, command_history, command_deadlocks,
 	command_revoke, command_check, command_sessions, command_session, command_history_limits,
-	command_shard_of;
+	command_shard_of, command_top;
 
 /* How `chubby lock --once-per` names its session behind "chubby ". It releases a lock under which
  * it has not run its command. After a run it closes the session instead. */
@@ -121,7 +121,7 @@ int session_missing(uint64_t id);
  * an exit code after a message. */
 int node_there(const struct cli *c);
 /* Points to `chubby locks` if the first argument is a directory with children. `also_free`
- * adds --all to that advice. */
+ * adds --all to that advice, and mentions `chubby history --recursive`. */
 void hint_at_locks_below(const struct cli *c, bool also_free);
 
 #endif

@@ -71,6 +71,8 @@ static void hint_if_parent(const struct cli *c, const struct chubby_stat *s, boo
 		 s->kind == CHUBBY_DIR ? "is a directory" : "has children",
 		 also_free ? "--all " : "", c->arguments[0],
 		 s->kind == CHUBBY_DIR ? ", such as slots and jobs" : "");
+	if (also_free)
+		line_say("`chubby history --recursive %s` shows their history", c->arguments[0]);
 }
 
 /* Shows a free directory with the workers that wait for its jobs, whom only a session can list. */

@@ -1,0 +1,362 @@
+/* chubby top: ranks locks by their waiters and their recent use. */
+#include <inttypes.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "history_search.h"
+#include "inspect.h"
+#include "line.h"
+
+#define PERIOD_DEFAULT_MS (INT64_C(5) * 60 * 1000)
+#define REFRESH_MS 2000
+#define REFRESH_MAX_MS 10000
+/* A refresh waits this many times as long as the query took, to limit the load on the master. */
+#define PAUSE_FACTOR 10
+#define LIMIT_DEFAULT 20
+#define LIMIT_NOT_GIVEN UINT64_MAX
+#define OTHER_LINES 11 /* of a screen: the headings and the notes */
+#define WIDTH 80
+#define PATH_COLUMN 48
+/* The waiters of semaphores and queues normally return to a new master within this time. */
+#define RETURN_MS 12000
+
+enum sort_key { BY_WAITERS, BY_WAIT, BY_HOLDS, BY_TIME, SORT_KEYS };
+static const char *const sort_names[SORT_KEYS] = {"waiters", "wait", "holds", "time"};
+
+static struct {
+	enum sort_key sort;
+	struct moment since; /* 0: not given */
+	uint64_t limit;
+	bool once;
+} options = {.limit = LIMIT_NOT_GIVEN};
+
+static int sort_take(const char *value)
+{
+	for (options.sort = 0; options.sort < SORT_KEYS; options.sort++) {
+		if (strcmp(value, sort_names[options.sort]) == 0)
+			return 0;
+	}
+	say("top: --sort must be waiters, wait, holds or time");
+	return EXIT_USAGE;
+}
+
+static const struct option_row option_rows[] = {
+	OPTION(TYPE_OTHER, "sort", "KEY", .take = sort_take,
+	       .help = "waiters (default), wait, holds or time"),
+	OPTION_MOMENT(options.since, "since", "count holds since WHEN (default: the last 5m)"),
+	OPTION_NUMBER(options.limit, "limit", 0, UINT32_MAX,
+		      "show N rows, 0 for all (default: 20, or one screen)"),
+	OPTION_FLAG(options.once, "once", "print once, even on a terminal"),
+	{0},
+};
+
+struct ranking {
+	const char *path;
+	bool is_restricted;
+	struct wire_lock_summary *rows; /* owned, with their paths */
+	size_t count, capacity;
+	int64_t since_unix_ms, now_unix_ms, complete_after_unix_ms, master_since_unix_ms;
+};
+
+/* ---- ranking -------------------------------------------------------------------------------- */
+
+static int by_path(const void *left, const void *right)
+{
+	const struct wire_lock_summary *a = left, *b = right;
+	const int order = bytes_compare(a->path, b->path);
+
+	return order != 0 ? order : (int)a->kind - (int)b->kind;
+}
+
+static int by_rank(const void *left, const void *right)
+{
+	const struct wire_lock_summary *a = left, *b = right;
+	const int64_t x[SORT_KEYS] = {a->waiters, a->longest_wait_ms, (int64_t)a->holds,
+				      a->held_ms};
+	const int64_t y[SORT_KEYS] = {b->waiters, b->longest_wait_ms, (int64_t)b->holds,
+				      b->held_ms};
+	size_t key = options.sort;
+
+	for (size_t next = 0; next < SORT_KEYS && x[key] == y[key]; next++)
+		key = next;
+	return x[key] == y[key] ? by_path(a, b) : x[key] > y[key] ? -1 : 1;
+}
+
+static void row_release(struct wire_lock_summary *row)
+{
+	free((void *)(uintptr_t)row->path.data);
+}
+
+/* Adds up the rows of each lock or group. */
+static void rows_merge(struct ranking *k)
+{
+	struct wire_lock_summary *sum = k->rows;
+
+	qsort(k->rows, k->count, sizeof(*k->rows), by_path);
+	for (struct wire_lock_summary *row = sum + 1; row < k->rows + k->count; row++) {
+		if (by_path(sum, row) != 0) {
+			*++sum = *row;
+			continue;
+		}
+		sum->locks += row->locks;
+		sum->holders += row->holders;
+		sum->waiters += row->waiters;
+		sum->holds += row->holds;
+		sum->held_ms += row->held_ms;
+		sum->longest_wait_ms = time_later(sum->longest_wait_ms, row->longest_wait_ms);
+		sum->longest_hold_ms = time_later(sum->longest_hold_ms, row->longest_hold_ms);
+		row_release(row);
+	}
+	k->count = (size_t)(sum - k->rows) + 1;
+}
+
+static int page_take(struct ranking *k, const struct reply *page)
+{
+	if (page->list_locks.inspection_version == 0) {
+		line_say("top needs an upgrade of the cell: its master runs 0.6.0 or earlier");
+		return EXIT_NO_HISTORY;
+	}
+	k->now_unix_ms = page->list_locks.now_unix_ms;
+	if (k->since_unix_ms > time_later(k->now_unix_ms, clock_wall_unix_ms())) {
+		say("top: --since is in the future");
+		return EXIT_USAGE;
+	}
+	k->master_since_unix_ms = page->list_locks.master_since_unix_ms;
+	k->complete_after_unix_ms = time_later(k->complete_after_unix_ms,
+					       page->list_locks.complete_after_unix_ms);
+	for (uint32_t i = 0; i < page->list_locks.summary_count; i++) {
+		struct wire_lock_summary row = page->list_locks.summaries[i];
+
+		if (k->count == k->capacity) {
+			k->capacity = 2 * k->capacity + 64;
+			k->rows = mem_realloc_array(k->rows, k->capacity, sizeof(*k->rows));
+		}
+		row.path.data = (const uint8_t *)bytes_to_text(row.path);
+		k->rows[k->count++] = row;
+	}
+	return 0;
+}
+
+static int ranking_fetch(const struct cli *c, struct chubby_operator *o, struct ranking *k)
+{
+	struct request r = {.kind = MESSAGE_LIST_LOCKS,
+			    .list_locks = {.path = bytes_of_text(k->path),
+					   .summary = true,
+					   .since_unix_ms = k->since_unix_ms}};
+	uint8_t cursor[WIRE_CURSOR_MAX_BYTES];
+	int status;
+
+	do {
+		struct reply page = {0};
+		struct arena arena;
+
+		status = operator_ask(c, o, &r, &arena, &page);
+		if (status == 0) {
+			status = page_take(k, &page);
+			r.list_locks.cursor = cursor_keep(page.list_locks.next_cursor, cursor);
+		}
+		arena_release(&arena);
+	} while (status == 0 && r.list_locks.cursor.size > 0);
+	if (status == 0 && k->count > 0) {
+		rows_merge(k);
+		qsort(k->rows, k->count, sizeof(*k->rows), by_rank);
+	}
+	return status;
+}
+
+/* ---- output --------------------------------------------------------------------------------- */
+
+static const char *kind_name(enum wire_lock_kind kind)
+{
+	static const char *const names[] = {"lock", "per-key", "semaphore", "queue", "shards"};
+
+	return kind <= WIRE_KIND_SHARDS ? names[kind] : "unknown";
+}
+
+static bool has_all_holds(const struct ranking *k)
+{
+	return k->since_unix_ms > k->complete_after_unix_ms;
+}
+
+static bool has_all_waiters(const struct ranking *k)
+{
+	return k->now_unix_ms - k->master_since_unix_ms >= RETURN_MS;
+}
+
+static int ranking_print_json(const struct ranking *k, size_t shown)
+{
+	struct json_list list = {.name = "locks"};
+
+	json_list_begin(&list,
+			json_pack("{s:o, s:s, s:I, s:I, s:I, s:b, s:b, s:b, s:I}", "path",
+				  json_of_bytes(bytes_of_text(k->path)), "sort",
+				  sort_names[options.sort], "now_unix_ms",
+				  (json_int_t)k->now_unix_ms, "since_unix_ms",
+				  (json_int_t)k->since_unix_ms, "complete_after_unix_ms",
+				  (json_int_t)k->complete_after_unix_ms, "complete",
+				  has_all_holds(k), "waiters_complete", has_all_waiters(k),
+				  "restricted", k->is_restricted, "total", (json_int_t)k->count));
+	for (size_t i = 0; i < shown; i++) {
+		const struct wire_lock_summary *r = &k->rows[i];
+
+		json_list_add(&list,
+			      json_pack("{s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "path",
+					json_of_bytes(r->path), "kind", kind_name(r->kind), "locks",
+					(json_int_t)r->locks, "holders", (json_int_t)r->holders,
+					"waiters", (json_int_t)r->waiters, "longest_wait_ms",
+					(json_int_t)r->longest_wait_ms, "holds",
+					(json_int_t)r->holds, "held_ms", (json_int_t)r->held_ms,
+					"longest_hold_ms", (json_int_t)r->longest_hold_ms));
+	}
+	return json_list_end(&list);
+}
+
+static void duration_write(int64_t ms, char text[MOMENT_TEXT_BYTES])
+{
+	if (ms < 1000)
+		span_format(ms, text);
+	else
+		age_format(ms, text, MOMENT_TEXT_BYTES);
+}
+
+/* A long path moves to the next line of a terminal, so that it can still be copied. */
+static void row_print(const struct wire_lock_summary *r)
+{
+	char wait[MOMENT_TEXT_BYTES] = "-", held[MOMENT_TEXT_BYTES];
+
+	if (r->waiters > 0)
+		duration_write(r->longest_wait_ms, wait);
+	duration_write(r->held_ms, held);
+	line_add("%7" PRIu32 " %6s %7" PRIu32 " %6" PRIu64 " %7s %-9s ", r->waiters, wait,
+		 r->holders, r->holds, held, kind_name(r->kind));
+	line_add_path(r->path);
+	line_end(PATH_COLUMN);
+}
+
+static int ranking_print(const struct ranking *k, size_t shown)
+{
+	char text[MOMENT_TEXT_BYTES];
+
+	if (line_is_for_terminal()) {
+		line_add_path(bytes_of_text(k->path));
+		line_add(", sorted by %s; HOLDS and TIME cover the last ",
+			 sort_names[options.sort]);
+		line_add_age(k->now_unix_ms - k->since_unix_ms);
+		line_end(0);
+	}
+	printf("WAITERS   WAIT HOLDERS  HOLDS    TIME KIND      PATH\n");
+	for (size_t i = 0; i < shown; i++)
+		row_print(&k->rows[i]);
+	if (k->count == 0)
+		line_say("no locks are in use, and no holds were recorded in this period");
+	if (shown < k->count)
+		line_say("showing %zu of %zu rows; --limit 0 shows all", shown, k->count);
+	moment_format(k->complete_after_unix_ms, text);
+	if (!has_all_holds(k))
+		line_say(
+			"HOLDS and TIME may omit holds that ended before %s; see `chubby history-limits`",
+			text);
+	if (!has_all_waiters(k))
+		line_say("the master is new: waiters of semaphores and queues may be missing");
+	if (k->is_restricted)
+		line_say(RESTRICTED_NOTE);
+	return fflush(stdout) != 0 ? output_failed() : 0;
+}
+
+static size_t rows_shown(const struct ranking *k, bool refreshes)
+{
+	const uint64_t limit = options.limit == LIMIT_NOT_GIVEN ? LIMIT_DEFAULT : options.limit;
+	struct winsize screen = {0};
+	size_t count = 0;
+
+	if (!refreshes || options.limit != LIMIT_NOT_GIVEN ||
+	    ioctl(STDOUT_FILENO, TIOCGWINSZ, &screen) != 0 || screen.ws_row == 0)
+		return limit == 0 || limit > k->count ? k->count : limit;
+	for (size_t lines = OTHER_LINES; count < k->count && (count == 0 || lines < screen.ws_row);
+	     count++) {
+		const size_t columns = text_columns(k->rows[count].path);
+
+		lines += PATH_COLUMN + columns <= WIDTH ? 1 : 2 + columns / WIDTH;
+	}
+	return count;
+}
+
+static int top_once(const struct cli *c, struct chubby_operator *o, const char *path,
+		    bool refreshes)
+{
+	struct ranking k = {.path = path,
+			    .since_unix_ms = options.since.first_unix_ms != 0
+						     ? options.since.first_unix_ms
+						     : clock_wall_unix_ms() - PERIOD_DEFAULT_MS};
+	int status = ranking_fetch(c, o, &k);
+
+	if (status == 0) {
+		const struct path_access access = path_access_fetch(c, o, path);
+
+		k.is_restricted = access.is_restricted;
+		if (!access.exists && k.count == 0 && c->argument_count > 0)
+			status = node_there(c);
+	}
+	if (status == 0 && refreshes)
+		printf("\033[H\033[J"); /* clears the screen */
+	if (status == 0)
+		status = (c->json ? ranking_print_json : ranking_print)(&k,
+									rows_shown(&k, refreshes));
+	for (size_t i = 0; i < k.count; i++)
+		row_release(&k.rows[i]);
+	free(k.rows);
+	return status;
+}
+
+static int top_main(const struct cli *c)
+{
+	const bool refreshes = line_is_for_terminal() && !c->json && !options.once;
+	struct chubby_operator *o;
+	int status = operator_connect(c, &o);
+	char *root;
+
+	if (status != 0)
+		return status;
+	root = mem_format("/ls/%s", cell_in_paths(&c->settings));
+	for (;;) {
+		const int64_t began_ns = clock_now_ns();
+
+		status = top_once(c, o, c->argument_count > 0 ? c->arguments[0] : root, refreshes);
+		if (status != 0 || !refreshes)
+			break;
+		(void)poll(NULL, 0,
+			   (int)time_earlier(REFRESH_MAX_MS,
+					     time_later(REFRESH_MS,
+							PAUSE_FACTOR * (clock_now_ns() - began_ns) /
+								NS_PER_MS)));
+	}
+	free(root);
+	operator_close(o);
+	return status;
+}
+
+const struct command command_top = {
+	.name = "top",
+	.group = "Locks",
+	.synopsis = "[DIR]",
+	.summary = "rank locks by their waiters and recent use",
+	.details =
+		"WAITERS, WAIT (the longest wait) and HOLDERS describe the present. HOLDS\n"
+		"and TIME are the number and total duration of the holds since --since.\n"
+		"A semaphore, a queue, a shard group, and the ephemeral (per-key) locks\n"
+		"of a directory each get one row.\n"
+		"\n"
+		"On a terminal, the list refreshes until you press Ctrl-C.\n"
+		"\n"
+		"Exit status: 2 if DIR does not exist, 4 if the cell needs an upgrade.\n" WHEN_DETAILS,
+	.options = option_rows,
+	.allows_slash = true,
+	.most = 1,
+	.completes = {ARGUMENT_PATH},
+	.run = top_main,
+};
