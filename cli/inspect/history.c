@@ -147,9 +147,8 @@ int history_ask(const struct cli *c, struct chubby_operator *o, const struct req
 		return 0;
 	if (e.code != CHUBBY_UNIMPLEMENTED)
 		return failure(&e);
-	line_say(
-		"this cell keeps no history yet: it begins one when all replicas run this version, and "
-		"`chubby upgrade finish` has been run");
+	line_say("this cell keeps no history yet: it begins one when all replicas run this "
+		 "version, and `chubby upgrade finish` has been run");
 	return EXIT_NO_HISTORY;
 }
 
@@ -326,10 +325,9 @@ static void say_what_is_missing(const struct inquiry *q)
 		line_say("the history of this cell is off: `chubby history-limits --holds N` turns "
 			 "it on");
 	else if (!is_complete(q) && !q->lacks_slots)
-		line_say(
-			"the history of this %s reaches back to %s; holds that ended earlier may be "
-			"missing (`chubby history-limits` shows the limits)",
-			q->recursive ? "directory" : "lock", text);
+		line_say("the history of this %s reaches back to %s; holds that ended "
+			 "earlier may be missing (`chubby history-limits` shows the limits)",
+			 q->recursive ? "directory" : "lock", text);
 }
 
 static json_t *json_of_inquiry(const struct inquiry *q)
@@ -363,8 +361,8 @@ static int inquiry_run(struct inquiry q, int (*finish)(struct inquiry *q))
 	q.lacks_slots = status == 0 && q.is_old &&
 			(has_child(&q, SLOTS_NAME) || has_child(&q, SHARDS_NUMBER_FILE));
 	if (q.lacks_slots)
-		line_say(
-			"the history of slots and shards needs an upgrade of the cell; until then, query each one by its own path");
+		line_say("the history of slots and shards needs an upgrade of the "
+			 "cell; until then, query each one by its own path");
 	if (status == 0)
 		status = finish(&q);
 	if (!c->json && status == 0 && q.shows_slots)

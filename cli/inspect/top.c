@@ -258,9 +258,9 @@ static int ranking_print(const struct ranking *k, size_t shown)
 		line_say("showing %zu of %zu rows; --limit 0 shows all", shown, k->count);
 	moment_format(k->complete_after_unix_ms, text);
 	if (!has_all_holds(k))
-		line_say(
-			"HOLDS and TIME may omit holds that ended before %s; see `chubby history-limits`",
-			text);
+		line_say("HOLDS and TIME may omit holds that ended before %s; see "
+			 "`chubby history-limits`",
+			 text);
 	if (!has_all_waiters(k))
 		line_say("the master is new: waiters of semaphores and queues may be missing");
 	if (k->is_restricted)
@@ -345,15 +345,15 @@ const struct command command_top = {
 	.group = "Locks",
 	.synopsis = "[DIR]",
 	.summary = "rank locks by their waiters and recent use",
-	.details =
-		"WAITERS, WAIT (the longest wait) and HOLDERS describe the present. HOLDS\n"
-		"and TIME are the number and total duration of the holds since --since.\n"
-		"A semaphore, a queue, a shard group, and the ephemeral (per-key) locks\n"
-		"of a directory each get one row.\n"
-		"\n"
-		"On a terminal, the list refreshes until you press Ctrl-C.\n"
-		"\n"
-		"Exit status: 2 if DIR does not exist, 4 if the cell needs an upgrade.\n" WHEN_DETAILS,
+	.details = "WAITERS, WAIT (the longest wait) and HOLDERS describe the present. HOLDS\n"
+		   "and TIME are the number and total duration of the holds since --since.\n"
+		   "A semaphore, a queue, a shard group, and the ephemeral (per-key) locks\n"
+		   "of a directory each get one row.\n"
+		   "\n"
+		   "On a terminal, the list refreshes until you press Ctrl-C.\n"
+		   "\n"
+		   "Exit status: 2 if DIR does not exist, 4 if the cell needs an "
+		   "upgrade.\n" WHEN_DETAILS,
 	.options = option_rows,
 	.allows_slash = true,
 	.most = 1,

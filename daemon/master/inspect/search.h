@@ -26,7 +26,7 @@ struct search {
 	bool is_allowed;            /* the result of that check */
 };
 
-/* Continues at the cursor, if there is one. If it is invalid, answers the call and returns false. */
+/* Continues at the cursor, if any. If it is invalid, answers the call and returns false. */
 bool search_begin(struct search *s, struct bytes cursor);
 /* Takes the result of a step. 0 begins the next phase. */
 void search_advance(struct search *s, uint64_t position);
