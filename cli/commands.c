@@ -91,6 +91,11 @@ int command_unknown(const char *name)
 	const char *names[COMMAND_COUNT], *found[SUGGESTIONS_MAX];
 	char meant[160];
 
+	if (strcmp(name, "unlock") == 0) {
+		say("there is no command \"unlock\": `chubby lock` releases when it exits");
+		say("`chubby release` ends your claim; `chubby revoke` takes a lock away");
+		return EXIT_USAGE;
+	}
 	for (size_t i = 0; i < COMMAND_COUNT; i++)
 		names[i] = commands[i]->name;
 	suggestions_format(found, suggest(name, names, COMMAND_COUNT, found), "", meant,

@@ -36,6 +36,18 @@ static void trailing_slash_remove(char *path)
 		path[size - 1] = '\0';
 }
 
+/* Suggests the full form of a path that lacks its /ls/CELL. */
+static void full_path_suggest(const struct cli *c)
+{
+	const char *path = c->argument_count > 0 ? c->arguments[0] : "";
+
+	if (c->command->completes[0] != ARGUMENT_PATH || c->command->verbs != NULL)
+		return;
+	path += strspn(path, "/");
+	if (path[0] != '\0' && path[0] != '.' && strncmp(path, "ls/", 3) != 0)
+		say("did you mean /ls/%s/%.200s?", cell_in_paths(&c->settings), path);
+}
+
 static int command_run(struct cli *c, int argc, char **argv)
 {
 	const struct command *m = c->command;
@@ -73,6 +85,8 @@ static int command_run(struct cli *c, int argc, char **argv)
 		status = cell_choose_by_arguments(c);
 	if (status == 0)
 		status = m->run(c);
+	if (status == error_exit_code(ERROR_INVALID_PATH))
+		full_path_suggest(c);
 	/* For a holder of a lock, output that is lost matters least. */
 	lost = fflush(stdout) != 0 || (!m->holds_lock && ferror(stdout) != 0);
 	return lost && status == 0 ? output_failed() : status;

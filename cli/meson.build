@@ -55,7 +55,7 @@ chubby_exe = executable('chubby',
     'child/leftovers.c', 'child/nested.c', 'child/outer_locks.c', 'child/parent.c',
     'child/processes.c', 'child/run.c', 'child/signal_witness.c', 'child/signals.c',
     'child/stdin_owner.c', 'child/stop.c', 'child/supervisor.c'),
-  files('common/atomic_file.c', 'common/cell_choice.c', 'common/connect.c'),
+  files('common/atomic_file.c', 'common/blockers.c', 'common/cell_choice.c', 'common/connect.c'),
   link_with: commit_lib,
   dependencies: [cli_parse_dep, chubby_client_dep, pki_dep, static_dep], install: true)
 install_man('chubby.1')

@@ -112,7 +112,7 @@ static int parse_replica(const char *text, struct replica_id *ret_replica)
 	uint64_t n;
 
 	if (!number_parse(text, &n) || n < 1 || n > REPLICA_ID_MAX) {
-		say("\"%s\" is no replica's number; `chubby member list` shows them", text);
+		say("\"%s\" is not a replica ID; `chubby member list` shows them", text);
 		return EXIT_USAGE;
 	}
 	ret_replica->n = (uint32_t)n;
@@ -662,7 +662,9 @@ const struct command command_member = {
 		   "\n"
 		   "CLIENTS and PEERS are the HOST:PORT addresses that clients and other\n"
 		   "replicas connect to. With `address`, \"-\" leaves an address unchanged. A\n"
-		   "change that would leave the cell without a quorum is rejected.\n",
+		   "change that would leave the cell without a quorum is rejected.\n"
+		   "\n"
+		   "For the instances of a registered service, see `chubby members`.\n",
 	.options = option_rows,
 	.most = 1 + MEMBERS_MAX,
 	.verbs = verb_words,

@@ -42,7 +42,7 @@
 
 #include <stdatomic.h>
 
-#include "common/cli.h"
+#include "common/blockers.h"
 #include "parts.h"
 
 /* ---- holding.c: the time under the lock ----------------------------------------------------- */
@@ -118,6 +118,8 @@ struct holding {
 	char shown[160];       /* the session's command, as operators see it */
 	int64_t wait_until_ns; /* the end of --timeout; 0: the wait has not begun */
 	bool is_obtaining, waits_again;
+	enum blockers_of blockers; /* what a long or failed wait reports */
+	int64_t explain_at_ns;     /* when the wait reports them; 0: never */
 	bool needs_reader;     /* a wait ends, as by SIGPIPE, when standard output has no reader */
 	bool is_unread;        /* that has happened */
 	_Atomic(char *) taken; /* owned; who took the lock away, and why; NULL: nobody */
@@ -210,6 +212,8 @@ enum chubby_code holder_call(struct holding *h, const struct blocking *call,
 /* Does the same for a function that waits for a lock, and sets `held` if it succeeds. Otherwise it
  * says why, and returns the exit status, which may be 0 if that was asked for. */
 int holder_wait_for(struct holding *h, const struct blocking *call);
+/* Makes the following wait name the holder if it takes long on a terminal, or fails. */
+void holder_explain_wait(struct holding *h, enum blockers_of of);
 /* Returns when --timeout ends, counted from the first call; TIME_NEVER: there is no limit. */
 int64_t holder_wait_until_ns(struct holding *h);
 /* Returns what is left of --timeout, which is at least 1 ms; 0: there is no limit. */

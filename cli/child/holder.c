@@ -66,13 +66,34 @@ static void on_taken(void *context, struct chubby_handle *handle, const struct c
 
 /* ---- waiting -------------------------------------------------------------------------------- */
 
+void holder_explain_wait(struct holding *h, enum blockers_of of)
+{
+	if (h->options->quiet || h->blockers != BLOCKERS_OF_NOTHING)
+		return;
+	h->blockers = of;
+	if (!holder_only_tries(h) && isatty(STDERR_FILENO))
+		h->explain_at_ns = clock_now_ns() + BLOCKERS_AFTER_MS * NS_PER_MS;
+}
+
+static void wait_or_explain(struct holding *h, int64_t until_ns)
+{
+	if (h->explain_at_ns == 0 || h->held) {
+		holding_wait(h, until_ns);
+	} else if (clock_now_ns() < h->explain_at_ns) {
+		holding_wait(h, time_earlier(until_ns, h->explain_at_ns));
+	} else {
+		h->explain_at_ns = 0;
+		blockers_report(h->cli, h->path, h->blockers, true);
+	}
+}
+
 bool holder_await_until(struct holding *h, const struct chubby_call *call, int64_t until_ns)
 {
 	for (;;) {
 		holding_take_signals(h);
 		if (h->ended_by != 0 || chubby_call_is_done(call) || clock_now_ns() >= until_ns)
 			return h->ended_by == 0;
-		holding_wait(h, until_ns);
+		wait_or_explain(h, until_ns);
 	}
 }
 
@@ -113,7 +134,7 @@ enum chubby_code holder_call(struct holding *h, const struct blocking *call,
 		return ret_error->code;
 	}
 	while (h->ended_by == 0 && !atomic_load(&r.done)) {
-		holding_wait(h, TIME_NEVER);
+		wait_or_explain(h, TIME_NEVER);
 		holding_take_signals(h);
 	}
 	if (!atomic_load(&r.done))
@@ -190,6 +211,7 @@ int holder_wait_for(struct holding *h, const struct blocking *call)
 		return holder_failure(h, &e);
 	if (!h->options->quiet)
 		say("%s", e.message);
+	blockers_report(h->cli, h->path, h->blockers, false);
 	return (int)h->options->conflict_status;
 }
 

@@ -13,6 +13,7 @@
 #include "api/claim.h"
 #include "api/owner.h"
 #include "base/clock.h"
+#include "common/blockers.h"
 #include "support/error_report.h"
 
 #define COMMAND "chubby claim" /* for listings, which must not show the id */
@@ -90,6 +91,8 @@ static enum chubby_code wait_once(struct claim_call *call, struct chubby *cell, 
 				  NULL, NULL, &started, &call->error);
 	if (code != CHUBBY_OK)
 		return code;
+	if (isatty(STDERR_FILENO) && !chubby_call_wait(started, BLOCKERS_AFTER_MS))
+		blockers_report(call->cli, call->cli->arguments[0], BLOCKERS_OF_LOCK, true);
 	(void)chubby_call_wait(started, -1);
 	is_busy = claim_was_answered(started);
 	code = chubby_claim_finish(started, ret_claim, &call->error);
@@ -150,6 +153,7 @@ static int claim_main(const struct cli *c)
 {
 	struct claim_call call = {.cli = c, .request.kind = MESSAGE_CLAIM};
 	char host[256] = "";
+	int status;
 
 	if (owner_check(options.owner, &call.error) != CHUBBY_OK) {
 		say("--owner: %s", call.error.message);
@@ -166,7 +170,11 @@ static int claim_main(const struct cli *c)
 		.pid = (uint32_t)getpid(),
 		.command = bytes_of_text(COMMAND),
 	};
-	return claim_call_run(&call, options.id, options.life_ms, claim_run);
+	status = claim_call_run(&call, options.id, options.life_ms, claim_run);
+	if (status != 0 &&
+	    (call.error.code == CHUBBY_BUSY || call.error.code == CHUBBY_DEADLINE_EXCEEDED))
+		blockers_report(c, c->arguments[0], BLOCKERS_OF_LOCK, false);
+	return status;
 }
 
 const struct command command_claim = {

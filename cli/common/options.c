@@ -57,12 +57,12 @@ static int value_refuse(const struct option_row *o, const char *text, const char
 	if (cause != NULL)
 		say("--%s %s: %s", o->name, text, cause);
 	else if (o->want != NULL || o->type == TYPE_TIME)
-		say("--%s %s: want %s", o->name, text, o->want != NULL ? o->want : TIME_WANTED);
+		say("--%s %s: expected %s", o->name, text, o->want != NULL ? o->want : TIME_WANTED);
 	else if (o->most == UINT64_MAX)
-		say("--%s %s: want a number from %" PRIu64, o->name, text, o->least);
+		say("--%s %s: expected a number from %" PRIu64, o->name, text, o->least);
 	else
-		say("--%s %s: want a number from %" PRIu64 " to %" PRIu64, o->name, text, o->least,
-		    o->most);
+		say("--%s %s: expected a number from %" PRIu64 " to %" PRIu64, o->name, text,
+		    o->least, o->most);
 	return EXIT_USAGE;
 }
 
@@ -73,7 +73,7 @@ static const char *size_cause(const char *text)
 
 	if (size_parse(text, UINT64_MAX, &bytes))
 		return NULL;
-	return "want a whole number of bytes, or one followed by an uppercase K, M or G "
+	return "expected a whole number of bytes, or one followed by an uppercase K, M or G "
 	       "(powers of 1024), such as 64M";
 }
 

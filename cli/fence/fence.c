@@ -30,7 +30,7 @@ static int fence_main(const struct cli *c)
 		return fence_write(c, options.token, options.lock);
 	if (strcmp(verb, "install") != 0 && strcmp(verb, "show") != 0) {
 		/* The word is not quoted: it may be a URL with a password. */
-		say("fence wants install, show, read or write first (chubby help fence)");
+		say("fence needs install, show, read or write first (chubby help fence)");
 		return EXIT_USAGE;
 	}
 	if (options.token != NULL || options.lock != NULL) {

@@ -311,7 +311,7 @@ static const struct scheme *scheme_read(char *url, enum fence_url_style *ret_sty
 	const struct scheme *whole = scheme_find(name, size), *first = scheme_find(name, plus);
 
 	if (name[size] != ':' || first == NULL) {
-		say("fence install wants postgresql://…, mariadb://…, redis://… or sqlite:PATH; "
+		say("fence install needs postgresql://…, mariadb://…, redis://… or sqlite:PATH; "
 		    "files need no installation (chubby help fence)");
 		return NULL;
 	}
@@ -469,7 +469,7 @@ int fence_show(const struct cli *c)
 	const struct scheme *scheme = scheme_find(c->arguments[1], strlen(c->arguments[1]));
 
 	if (scheme == NULL) {
-		say("fence show wants postgresql, mariadb, sqlite or redis; files need no script");
+		say("fence show needs postgresql, mariadb, sqlite or redis; files need no script");
 		return EXIT_USAGE;
 	}
 	if (c->json)

@@ -95,7 +95,7 @@ static int lock_option_take(struct fence_locks *l, const char *name)
 	size_t count;
 
 	if (!fence_name_is_valid(name)) {
-		say("--lock wants the full path of a lock, such as /ls/local/job");
+		say("--lock needs the full path of a lock, such as /ls/local/job");
 		return EXIT_USAGE;
 	}
 	count = holds_find(l, name, l->given.token, &h);
@@ -130,7 +130,7 @@ int fence_locks_init(struct fence_locks *l, const char *given_token, const char 
 		return EXIT_USAGE;
 	}
 	if (!token_parse(text, &token)) {
-		say("\"%s\" is no fencing token: want a number from 1", text);
+		say("\"%s\" is not a fencing token: expected a number from 1", text);
 		return EXIT_USAGE;
 	}
 	holds_read(l, token_parse(variable, &inherited) ? inherited : 0);

@@ -81,7 +81,7 @@ static const char *host_read(struct fence_url *u, char *host)
 		port = cut(host, strchr(host, ':'));
 	}
 	if (*port != '\0' && (!number_parse(port, &number) || number < 1 || number > UINT16_MAX))
-		return "its port is no number from 1 to 65535";
+		return "its port is not a number from 1 to 65535";
 	list_add(&u->host, decoded(host));
 	list_add(&u->port, port);
 	return NULL;

@@ -135,14 +135,14 @@ static int barrier_main(const struct cli *c)
 
 	if (!number_parse(c->arguments[1], &count) || count < 1 ||
 	    count > CHUBBY_BARRIER_MAX_COUNT) {
-		say("barrier: \"%.40s\": want a number of participants from 1 to %d",
+		say("barrier: \"%.40s\": expected a number of participants from 1 to %d",
 		    c->arguments[1], CHUBBY_BARRIER_MAX_COUNT);
 		return EXIT_USAGE;
 	}
 	/* An empty name is most likely an empty variable, and would not count once. */
 	if (options.name != NULL &&
 	    (options.name[0] == '\0' || strlen(options.name) > CHUBBY_OWNER_MAX_BYTES)) {
-		say("--name wants a text of 1 to %d bytes", CHUBBY_OWNER_MAX_BYTES);
+		say("--name needs a text of 1 to %d bytes", CHUBBY_OWNER_MAX_BYTES);
 		return EXIT_USAGE;
 	}
 	if (options.resume && options.name == NULL) {

@@ -50,6 +50,7 @@ static int lead_obtain(struct holding *h, void *candidate)
 	if (chubby_election_new(h->cell, h->path, &c->election, &e) != CHUBBY_OK)
 		return failure(&e);
 	c->options = holder_acquire_options(h);
+	holder_explain_wait(h, BLOCKERS_OF_LOCK);
 	status = holder_wait_for(h, &wait);
 	h->handle = chubby_election_handle(c->election);
 	return status;
@@ -75,7 +76,7 @@ static int elect_main(const struct cli *c)
 	}
 	/* `chubby leader --follow` prints an empty line if nobody leads. */
 	if (candidate.address[0] == '\0' || strlen(candidate.address) > CHUBBY_ADDRESS_MAX_BYTES) {
-		say("--address: want a text of 1 to %d bytes", CHUBBY_ADDRESS_MAX_BYTES);
+		say("--address: expected a text of 1 to %d bytes", CHUBBY_ADDRESS_MAX_BYTES);
 		return EXIT_USAGE;
 	}
 	return holder_run(c, &options.holder, c->arguments[0], &c->arguments[1], &lead, &candidate);

@@ -22,7 +22,7 @@ static int owner_take(const char *text)
 	options.owner = text;
 	if (strlen(text) <= CHUBBY_OWNER_MAX_BYTES && text_valid(bytes_of_text(text)))
 		return 0;
-	say("--owner wants a text in UTF-8 of at most %d bytes", CHUBBY_OWNER_MAX_BYTES);
+	say("--owner needs a text in UTF-8 of at most %d bytes", CHUBBY_OWNER_MAX_BYTES);
 	return EXIT_USAGE;
 }
 
@@ -91,6 +91,8 @@ static int acquire_failure(struct holding *h, struct chubby_error *e)
 	if (is_busy && options.holder.quiet)
 		return (int)options.holder.conflict_status;
 	status = holder_failure(h, e);
+	if (is_busy)
+		blockers_report(h->cli, h->path, h->blockers, false);
 	return is_busy ? (int)options.holder.conflict_status : status;
 }
 
@@ -109,6 +111,7 @@ static int acquire(struct holding *h, bool *ret_removed)
 				  &e) != CHUBBY_OK ||
 	    chubby_acquire_start(h->handle, &o, holder_on_done, h, &call, &e) != CHUBBY_OK)
 		return holder_failure(h, &e);
+	holder_explain_wait(h, BLOCKERS_OF_LOCK);
 	if (!holder_await(h, call))
 		return 128 + h->ended_by;
 	if (chubby_acquire_finish(call, &e) == CHUBBY_OK) {
@@ -172,6 +175,7 @@ static int ephemeral_obtain(struct holding *h, void *context)
 		if (chubby_lock_ephemeral_start(h->cell, h->path, options.owner, flags, &o,
 						holder_on_done, h, &call, &e) != CHUBBY_OK)
 			return holder_failure(h, &e);
+		holder_explain_wait(h, BLOCKERS_OF_LOCK);
 		if (!holder_await(h, call))
 			return 128 + h->ended_by;
 		h->held = chubby_lock_ephemeral_finish(call, lock, &e) == CHUBBY_OK;
@@ -251,6 +255,7 @@ static int slot_obtain(struct holding *h, void *entering)
 	if (status != 0)
 		return status;
 	e->options = holder_acquire_options(h);
+	holder_explain_wait(h, BLOCKERS_OF_SLOTS);
 	status = holder_wait_for(h, &wait);
 	h->handle = chubby_semaphore_handle(e->semaphore);
 	run_set_number("CHUBBY_SLOT", chubby_semaphore_slot(e->semaphore));

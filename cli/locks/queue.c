@@ -32,7 +32,7 @@ static int pause_take(const char *text)
 	if (strcmp(text, "default") == 0 ||
 	    (duration_parse(text, &o->pause_ms) && o->pause_ms <= CHUBBY_QUEUE_MAX_PAUSE_MS))
 		return 0;
-	say("--pause %.40s: want a time up to 7d, such as 30s, or \"default\"", text);
+	say("--pause %.40s: expected a time up to 7d, such as 30s, or \"default\"", text);
 	return EXIT_USAGE;
 }
 
@@ -433,7 +433,7 @@ static int queue_main(const struct cli *c)
 		if (strcmp(c->arguments[0], verbs[i].name) == 0)
 			return verb_run(c, &verbs[i]);
 	}
-	say("queue: \"%.40s\": want put, take or list; work, remove, configure, dead or retry "
+	say("queue: \"%.40s\": expected put, take or list; work, remove, configure, dead or retry "
 	    "(chubby help queue)",
 	    c->arguments[0]);
 	return EXIT_USAGE;

@@ -98,7 +98,8 @@ bool job_number_parse(const char *text, uint64_t *ret_number)
 
 	if (number_parse(is_named ? name + strlen("job-") : text, ret_number))
 		return true;
-	say("queue: \"%.100s\": want the number or the path of a job (chubby help queue)", text);
+	say("queue: \"%.100s\": expected the number or the path of a job (chubby help queue)",
+	    text);
 	return false;
 }
 

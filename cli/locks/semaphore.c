@@ -35,8 +35,8 @@ static int semaphore_main(const struct cli *c)
 
 	if (resizes && (!number_parse(c->arguments[1], &slots) || slots < 1 ||
 			slots > CHUBBY_SEMAPHORE_MAX_SLOTS)) {
-		say("semaphore: \"%.40s\": want a number of slots from 1 to %d", c->arguments[1],
-		    CHUBBY_SEMAPHORE_MAX_SLOTS);
+		say("semaphore: \"%.40s\": expected a number of slots from 1 to %d",
+		    c->arguments[1], CHUBBY_SEMAPHORE_MAX_SLOTS);
 		return EXIT_USAGE;
 	}
 	status = cell_connect(c, &cell);

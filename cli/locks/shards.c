@@ -176,7 +176,8 @@ static int shards_main(const struct cli *c)
 	}
 	if (!number_parse(c->arguments[1], &count) || count < 1 ||
 	    count > CHUBBY_SHARDS_MAX_COUNT) {
-		say("shards: \"%.40s\": want a number of shards from 1 to %d; for more work let "
+		say("shards: \"%.40s\": expected a number of shards from 1 to %d; "
+		    "for more work let "
 		    "each shard have more keys, or make several groups",
 		    c->arguments[1], CHUBBY_SHARDS_MAX_COUNT);
 		return EXIT_USAGE;

@@ -509,7 +509,7 @@ static int watch_main(const struct cli *c)
 	int status;
 
 	if (count > PATHS_MAX) {
-		say("watch: want at most %d paths; with --recursive one directory is enough",
+		say("watch: expected at most %d paths; with --recursive one directory is enough",
 		    PATHS_MAX);
 		return EXIT_USAGE;
 	}

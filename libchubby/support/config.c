@@ -160,7 +160,7 @@ static enum chubby_code time_set(const struct chubby_config *c, const struct set
 				    value, duration_cause(value));
 	if (value[0] != '\0' && (!duration_parse(value, &ms) || ms < least_ms || ms > most_ms))
 		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
-				    "%s = %.60s: want a time %s, such as 5s%s", s->name, value,
+				    "%s = %.60s: expected a time %s, such as 5s%s", s->name, value,
 				    is_lease ? "from 1s to 60s" : "from 1ms to 8760h",
 				    is_lease ? "" : " or 250ms");
 	*s->ms = ms;

@@ -12,7 +12,7 @@ const char *settings_timeout_error(const char *text)
 {
 	const char *cause = duration_cause(text);
 
-	return cause != NULL ? cause : "want a time such as 5s or 250ms";
+	return cause != NULL ? cause : "expected a time such as 5s or 250ms";
 }
 
 /* Each line may name one more server, as the files of other programs do. */

@@ -17,6 +17,7 @@ from tour_test import Shell, steps
 
 
 def form(line):
+    line = re.sub(r" at \S+, pid \d+|(?<=Z) \(\d+s\)", " *", line)
     return re.sub(r"\d{16,}|\d{4}-\d\d-\d\dT[\d:]{8}Z", "*", line.rstrip("\n"))
 
 
