@@ -52,6 +52,7 @@ nav:
       - docs/failover.md
       - docs/events.md
       - docs/cache.md
+      - docs/inspection.md
       - docs/history.md
       - docs/deadlocks.md
       - Recipes:

@@ -162,10 +162,9 @@ static void self_wait_check(struct chubby_hold *h)
 		} else if (h->wait_until_ns == TIME_NEVER) {
 			hold_drop(h, NULL);
 			h->step = HOLD_STEP_ENDED;
-			error_report(
-				&h->error, CHUBBY_ALREADY_HELD,
-				"lock %.100s: this program holds it already: release that hold first",
-				h->path);
+			error_report(&h->error, CHUBBY_ALREADY_HELD,
+				     "lock %.100s: this program holds it; release it first",
+				     h->path);
 		}
 	}
 }

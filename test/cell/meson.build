@@ -267,6 +267,9 @@ cell_tests = [
   ['ports',            'builds nightly', 900, ''],
   ['releases',         'builds',  900, '', 'releases --release previous'],
   ['releases-252e475', 'builds nightly', 900, '', 'releases earlier --release 252e475'],
+  ['holders',          'cell',    300, ''],
+  ['incidents',        'cell',    300, ''],
+  ['starvation',       'cell',    240, ''],
   ['headers',          'builds',  300, ''],
   ['subproject',       'builds nightly', 300, ''],
 
