@@ -1244,5 +1244,7 @@ const char *cell_invariants(const struct cell *c);
 
 /* The interface of claims depends on the types above. */
 #include "cell/claims/claims.h"
+#include "cell/history_search.h"
+#include "cell/session_locks.h"
 
 #endif

@@ -1,7 +1,6 @@
 /* See activity.h. */
 #include "master/requests/activity.h"
 
-#include "cell/session_locks.h"
 #include "master/lines/by_session.h"
 #include "wire/renewal.h"
 

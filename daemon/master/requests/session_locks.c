@@ -5,7 +5,6 @@
  * A cursor must not reveal that the session uses a hidden lock. For a caller without the role LOOK,
  * the search therefore visits all locks that were ever taken, as other lists do.
  */
-#include "cell/session_locks.h"
 #include "master/lines/by_session.h"
 #include "master/requests/activity.h"
 
