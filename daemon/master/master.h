@@ -462,4 +462,6 @@ bool master_slow_take(struct master *m, int64_t slow_ns, struct master_slow *ret
 /* Returns NULL, or the invariant that does not hold. */
 const char *master_invariants(const struct master *m);
 
+#include "master/census.h"
+
 #endif

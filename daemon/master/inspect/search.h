@@ -10,7 +10,6 @@
 #ifndef CHUBBY_MASTER_INSPECT_SEARCH_H
 #define CHUBBY_MASTER_INSPECT_SEARCH_H
 
-#include "cell/history_search.h"
 #include "master/master_internal.h"
 
 /* Locks come before the history, so that a hold that ends during the search is not missed. */

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/formats/json.h"
 #include "base/formats/recipe_nodes.h"
-#include "master/census.h"
+#include "master/master.h"
 #include "replica/board/board_json.h"
 #include "replica/board/board_recipes.h"
 

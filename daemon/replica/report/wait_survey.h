@@ -8,7 +8,7 @@
 #define CHUBBY_REPLICA_WAIT_SURVEY_H
 
 #include "config/directory_list.h"
-#include "master/census.h"
+#include "master/master.h"
 
 #define WAIT_SURVEY_STEPS 2048
 
