@@ -270,6 +270,7 @@ cell_tests = [
   ['holders',          'cell',    300, ''],
   ['incidents',        'cell',    300, ''],
   ['starvation',       'cell',    240, ''],
+  ['searches',         'cell',    300, 'bench_fill'],
   ['headers',          'builds',  300, ''],
   ['subproject',       'builds nightly', 300, ''],
 
