@@ -214,6 +214,7 @@ enum chubby_code holder_call(struct holding *h, const struct blocking *call,
 int holder_wait_for(struct holding *h, const struct blocking *call);
 /* Makes the following wait name the holder if it takes long on a terminal, or fails. */
 void holder_explain_wait(struct holding *h, enum blockers_of of);
+void holder_name_blockers(struct holding *h, bool is_waiting);
 /* Returns when --timeout ends, counted from the first call; TIME_NEVER: there is no limit. */
 int64_t holder_wait_until_ns(struct holding *h);
 /* Returns what is left of --timeout, which is at least 1 ms; 0: there is no limit. */

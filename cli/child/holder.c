@@ -75,6 +75,20 @@ void holder_explain_wait(struct holding *h, enum blockers_of of)
 		h->explain_at_ns = clock_now_ns() + BLOCKERS_AFTER_MS * NS_PER_MS;
 }
 
+/* Asking the session's own master avoids a wait for a silent replica. */
+void holder_name_blockers(struct holding *h, bool is_waiting)
+{
+	char *master = operator_master_address(h->cell);
+	struct chubby_operator *o;
+
+	if (h->blockers != BLOCKERS_OF_NOTHING && master != NULL &&
+	    operator_open(master, h->cli->settings.cell, &o, NULL) == ERROR_OK) {
+		blockers_report(o, h->path, h->blockers, is_waiting);
+		operator_close(o);
+	}
+	free(master);
+}
+
 static void wait_or_explain(struct holding *h, int64_t until_ns)
 {
 	if (h->explain_at_ns == 0 || h->held) {
@@ -83,7 +97,7 @@ static void wait_or_explain(struct holding *h, int64_t until_ns)
 		holding_wait(h, time_earlier(until_ns, h->explain_at_ns));
 	} else {
 		h->explain_at_ns = 0;
-		blockers_report(h->cli, h->path, h->blockers, true);
+		holder_name_blockers(h, true);
 	}
 }
 
@@ -210,8 +224,8 @@ int holder_wait_for(struct holding *h, const struct blocking *call)
 	if (code == CHUBBY_DEADLINE_EXCEEDED && chubby_session_lease_left_ms(h->cell) <= 0)
 		return holder_failure(h, &e);
 	if (!h->options->quiet)
-		say("%s", e.message);
-	blockers_report(h->cli, h->path, h->blockers, false);
+		say_wrapped(e.message);
+	holder_name_blockers(h, false);
 	return (int)h->options->conflict_status;
 }
 

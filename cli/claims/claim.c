@@ -92,7 +92,7 @@ static enum chubby_code wait_once(struct claim_call *call, struct chubby *cell, 
 	if (code != CHUBBY_OK)
 		return code;
 	if (isatty(STDERR_FILENO) && !chubby_call_wait(started, BLOCKERS_AFTER_MS))
-		blockers_report(call->cli, call->cli->arguments[0], BLOCKERS_OF_LOCK, true);
+		blockers_report(call->master, call->cli->arguments[0], BLOCKERS_OF_LOCK, true);
 	(void)chubby_call_wait(started, -1);
 	is_busy = claim_was_answered(started);
 	code = chubby_claim_finish(started, ret_claim, &call->error);
@@ -135,7 +135,7 @@ static int wait_in_queue(struct claim_call *call, int64_t until_ns)
 	return status;
 }
 
-static int claim_run(struct claim_call *call)
+static int claim_obtain(struct claim_call *call)
 {
 	const int64_t wait_ms = call->cli->settings.timeout_ms;
 	const int64_t until_ns = wait_ms > 0 ? clock_now_ns() + wait_ms * NS_PER_MS : TIME_NEVER;
@@ -149,11 +149,20 @@ static int claim_run(struct claim_call *call)
 	return report(call, claim);
 }
 
+static int claim_run(struct claim_call *call)
+{
+	const int status = claim_obtain(call);
+
+	if (status != 0 &&
+	    (call->error.code == CHUBBY_BUSY || call->error.code == CHUBBY_DEADLINE_EXCEEDED))
+		blockers_report(call->master, call->cli->arguments[0], BLOCKERS_OF_LOCK, false);
+	return status;
+}
+
 static int claim_main(const struct cli *c)
 {
 	struct claim_call call = {.cli = c, .request.kind = MESSAGE_CLAIM};
 	char host[256] = "";
-	int status;
 
 	if (owner_check(options.owner, &call.error) != CHUBBY_OK) {
 		say("--owner: %s", call.error.message);
@@ -170,11 +179,7 @@ static int claim_main(const struct cli *c)
 		.pid = (uint32_t)getpid(),
 		.command = bytes_of_text(COMMAND),
 	};
-	status = claim_call_run(&call, options.id, options.life_ms, claim_run);
-	if (status != 0 &&
-	    (call.error.code == CHUBBY_BUSY || call.error.code == CHUBBY_DEADLINE_EXCEEDED))
-		blockers_report(c, c->arguments[0], BLOCKERS_OF_LOCK, false);
-	return status;
+	return claim_call_run(&call, options.id, options.life_ms, claim_run);
 }
 
 const struct command command_claim = {

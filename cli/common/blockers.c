@@ -20,22 +20,23 @@ struct blockers {
 	int64_t delay_left_ns, restore_wait_ns;
 };
 
-static bool is_slot(struct bytes path)
+static bool is_slot_of(const char *semaphore, struct bytes path)
 {
 	const uint8_t *slash = memrchr(path.data, '/', path.size);
 	const size_t at = slash != NULL ? (size_t)(slash + 1 - path.data) : 0;
 
-	return slot_of_name((struct bytes){path.data + at, path.size - at}) != 0;
+	return at > 0 && same_node((struct bytes){path.data, at - 1}, bytes_of_text(semaphore)) &&
+	       slot_of_name((struct bytes){path.data + at, path.size - at}) != 0;
 }
 
-static struct blockers blockers_in(const struct reply *r, enum blockers_of of)
+static struct blockers blockers_in(const struct reply *r, const char *path, enum blockers_of of)
 {
 	struct blockers b = {0};
 
 	for (uint32_t i = 0; i < r->list_locks.count; i++) {
 		const struct wire_lock_status *l = &r->list_locks.locks[i];
 
-		if (of == BLOCKERS_OF_SLOTS && !is_slot(l->path))
+		if (of == BLOCKERS_OF_SLOTS && !is_slot_of(path, l->path))
 			continue;
 		if (l->holder_count > 0 &&
 		    (b.oldest == NULL || l->holders[0].since_unix_ms < b.oldest->since_unix_ms))
@@ -68,9 +69,9 @@ static void holder_describe(FILE *f, const struct wire_lock_party *p, int64_t no
 }
 
 /* Returns false if nothing blocks the lock any more. */
-static bool blockers_describe(FILE *f, const struct reply *r, enum blockers_of of)
+static bool blockers_describe(FILE *f, const struct reply *r, const char *path, enum blockers_of of)
 {
-	const struct blockers b = blockers_in(r, of);
+	const struct blockers b = blockers_in(r, path, of);
 	const int64_t left_ns = time_later(b.delay_left_ns, b.restore_wait_ns);
 	char left[32];
 
@@ -135,7 +136,7 @@ static uint32_t slot_waiters_count(struct chubby_operator *o, const char *path, 
 	return 0;
 }
 
-static void say_wrapped(const char *text)
+void say_wrapped(const char *text)
 {
 	while (isatty(STDERR_FILENO) && strlen(text) > LINE_BYTES) {
 		const char *blank = memrchr(text, ' ', LINE_BYTES + 1);
@@ -149,12 +150,12 @@ static void say_wrapped(const char *text)
 	say("%s", text);
 }
 
-void blockers_report(const struct cli *c, const char *path, enum blockers_of of, bool is_waiting)
+void blockers_report(struct chubby_operator *o, const char *path, enum blockers_of of,
+		     bool is_waiting)
 {
 	const struct request locks = {.kind = MESSAGE_LIST_LOCKS,
 				      .list_locks = {.path = bytes_of_text(path),
 						     .one = of == BLOCKERS_OF_LOCK}};
-	struct chubby_operator *o;
 	struct reply r = {0};
 	struct arena arena;
 	size_t size_bytes;
@@ -162,16 +163,13 @@ void blockers_report(const struct cli *c, const char *path, enum blockers_of of,
 	char *text;
 	FILE *f;
 
-	if (of == BLOCKERS_OF_NOTHING ||
-	    operator_open(c->settings.servers, c->settings.cell, &o, NULL) != ERROR_OK)
-		return;
 	f = open_memstream(&text, &size_bytes);
 	CHECK(f != NULL);
 	arena_init(&arena, REPLY_MAX_BYTES);
 	if (is_waiting)
 		fprintf(f, "waiting for %s: ", path);
 	is_known = operator_call(o, &locks, false, ANSWER_NS, &arena, &r, NULL) == ERROR_OK &&
-		   blockers_describe(f, &r, of);
+		   blockers_describe(f, &r, path, of);
 	if (is_known && is_waiting && of == BLOCKERS_OF_LOCK)
 		position_describe(f, &r.list_locks.locks[0]);
 	else if (is_known && is_waiting)
@@ -180,5 +178,4 @@ void blockers_report(const struct cli *c, const char *path, enum blockers_of of,
 		say_wrapped(text);
 	free(text);
 	arena_release(&arena);
-	operator_close(o);
 }

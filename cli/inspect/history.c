@@ -335,9 +335,10 @@ static json_t *json_of_inquiry(const struct inquiry *q)
 	return json_pack("{s:o, s:I, s:I, s:b, s:I, s:b, s:b, s:O}", "path",
 			 json_of_bytes(bytes_of_text(q->cli->arguments[0])), "now_unix_ms",
 			 (json_int_t)q->now_unix_ms, "complete_after_unix_ms",
-			 (json_int_t)q->complete_after_unix_ms, "complete", is_complete(q),
-			 "more_running", (json_int_t)q->more_running, "truncated", q->is_truncated,
-			 "restricted", q->is_restricted, "holds", q->holds);
+			 (json_int_t)q->complete_after_unix_ms, "complete",
+			 is_complete(q) && !q->is_restricted, "more_running",
+			 (json_int_t)q->more_running, "truncated", q->is_truncated, "restricted",
+			 q->is_restricted, "holds", q->holds);
 }
 
 /* Asks for the holds that match `q`, shows them, and lets `finish` say the rest. */

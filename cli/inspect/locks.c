@@ -1,6 +1,8 @@
 /* chubby locks: shows who holds which lock, and who waits. */
 #include "inspect.h"
 
+#include <string.h>
+
 #include "line.h"
 
 static struct {
@@ -23,7 +25,23 @@ struct listing {
 	const struct cli *cli;
 	struct chubby_operator *master;
 	struct json_list *list; /* NULL without --json */
+	/* The holders of the slots that were listed last, and a hash of their directory. */
+	uint32_t slot_holders;
+	uint64_t slots_of;
 };
+
+static void slot_holders_count(struct listing *in, const struct wire_lock_status *l)
+{
+	const uint8_t *slash = memrchr(l->path.data, '/', l->path.size);
+	const size_t at = slash != NULL ? (size_t)(slash + 1 - l->path.data) : 0;
+	const uint64_t directory = bytes_hash((struct bytes){l->path.data, at});
+
+	if (in->slots_of != directory)
+		in->slot_holders = 0;
+	in->slots_of = directory;
+	if (slot_of_name((struct bytes){l->path.data + at, l->path.size - at}) != 0)
+		in->slot_holders += l->holder_count;
+}
 
 /* The waiters of a semaphore hold a shared lock on its file "slots", which misleads people. If `l`
  * is such a lock, this prints the waiters instead, and returns true. */
@@ -40,6 +58,8 @@ static bool semaphore_show(const struct listing *in, const struct wire_lock_stat
 	directory.size -= suffix.size;
 	if (!bytes_equal((struct bytes){directory.data + directory.size, suffix.size}, suffix))
 		return false;
+	if (l->holder_count == in->slot_holders && l->holder_count < SLOTS_MAX)
+		return true; /* Nobody waits, so no further request is needed. */
 	lock_arena_init(&arena);
 	found = lock_view_fetch(&v, directory) == 0 && v.users->found;
 	if (found)
@@ -50,9 +70,10 @@ static bool semaphore_show(const struct listing *in, const struct wire_lock_stat
 
 static int lock_show(const struct lock_walk *w, const struct wire_lock_status *l)
 {
-	const struct listing *in = w->context;
+	struct listing *in = w->context;
 	struct json_list *list = in->list;
 
+	slot_holders_count(in, l);
 	if (list != NULL && !list->has_begun)
 		json_list_begin(list, json_of_moment(w));
 	if (list != NULL)

@@ -76,10 +76,12 @@ static int by_path(const void *left, const void *right)
 static int by_rank(const void *left, const void *right)
 {
 	const struct wire_lock_summary *a = left, *b = right;
-	const int64_t x[SORT_KEYS] = {a->waiters, a->longest_wait_ms, (int64_t)a->holds,
-				      a->held_ms};
-	const int64_t y[SORT_KEYS] = {b->waiters, b->longest_wait_ms, (int64_t)b->holds,
-				      b->held_ms};
+	/* The waiters of a queue are idle workers, and are not a sign of contention. */
+	const int64_t of_a = a->kind != WIRE_KIND_QUEUE, of_b = b->kind != WIRE_KIND_QUEUE;
+	const int64_t x[SORT_KEYS] = {of_a * a->waiters, of_a * a->longest_wait_ms,
+				      (int64_t)a->holds, a->held_ms};
+	const int64_t y[SORT_KEYS] = {of_b * b->waiters, of_b * b->longest_wait_ms,
+				      (int64_t)b->holds, b->held_ms};
 	size_t key = options.sort;
 
 	for (size_t next = 0; next < SORT_KEYS && x[key] == y[key]; next++)
@@ -192,15 +194,15 @@ static int ranking_print_json(const struct ranking *k, size_t shown)
 {
 	struct json_list list = {.name = "locks"};
 
-	json_list_begin(&list,
-			json_pack("{s:o, s:s, s:I, s:I, s:I, s:b, s:b, s:b, s:I}", "path",
-				  json_of_bytes(bytes_of_text(k->path)), "sort",
-				  sort_names[options.sort], "now_unix_ms",
-				  (json_int_t)k->now_unix_ms, "since_unix_ms",
-				  (json_int_t)k->since_unix_ms, "complete_after_unix_ms",
-				  (json_int_t)k->complete_after_unix_ms, "complete",
-				  has_all_holds(k), "waiters_complete", has_all_waiters(k),
-				  "restricted", k->is_restricted, "total", (json_int_t)k->count));
+	json_list_begin(&list, json_pack("{s:o, s:s, s:I, s:I, s:I, s:b, s:b, s:b, s:I}", "path",
+					 json_of_bytes(bytes_of_text(k->path)), "sort",
+					 sort_names[options.sort], "now_unix_ms",
+					 (json_int_t)k->now_unix_ms, "since_unix_ms",
+					 (json_int_t)k->since_unix_ms, "complete_after_unix_ms",
+					 (json_int_t)k->complete_after_unix_ms, "complete",
+					 has_all_holds(k) && !k->is_restricted, "waiters_complete",
+					 has_all_waiters(k), "restricted", k->is_restricted,
+					 "total", (json_int_t)k->count));
 	for (size_t i = 0; i < shown; i++) {
 		const struct wire_lock_summary *r = &k->rows[i];
 
@@ -253,7 +255,7 @@ static int ranking_print(const struct ranking *k, size_t shown)
 	for (size_t i = 0; i < shown; i++)
 		row_print(&k->rows[i]);
 	if (k->count == 0)
-		line_say("no locks are in use, and no holds were recorded in this period");
+		line_say("no locks are in use, and no holds were found in this period");
 	if (shown < k->count)
 		line_say("showing %zu of %zu rows; --limit 0 shows all", shown, k->count);
 	moment_format(k->complete_after_unix_ms, text);

@@ -3,6 +3,7 @@
  * back. child/child.h shows the states, and what happens to each signal.
  */
 #include <string.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "inspect/inspect.h"
@@ -86,13 +87,16 @@ static int acquire_failure(struct holding *h, struct chubby_error *e)
 	/* If the cell fell silent, nothing is known about the lock. */
 	const bool is_busy = e->code == CHUBBY_BUSY || (e->code == CHUBBY_DEADLINE_EXCEEDED &&
 							chubby_session_lease_left_ms(h->cell) > 0);
-	int status;
+	int status = 0;
 
 	if (is_busy && options.holder.quiet)
 		return (int)options.holder.conflict_status;
-	status = holder_failure(h, e);
+	if (is_busy && isatty(STDERR_FILENO))
+		say_wrapped(e->message);
+	else
+		status = holder_failure(h, e);
 	if (is_busy)
-		blockers_report(h->cli, h->path, h->blockers, false);
+		holder_name_blockers(h, false);
 	return is_busy ? (int)options.holder.conflict_status : status;
 }
 

@@ -119,6 +119,7 @@ static void cell_free(struct chubby *cell)
 	free(cell->command);
 	free(cell->tls);
 	free(cell->within);
+	free(cell->linked_server);
 	free(cell->file_error);
 	free(cell);
 }
@@ -492,6 +493,16 @@ char *operator_within(struct chubby *cell)
 	return mem_format("%.*s%" PRIu64 "%s%s", (int)sizeof(cell->name_prefix), cell->name_prefix,
 			  chubby_session_id(cell), cell->within[0] != '\0' ? "," : "",
 			  cell->within);
+}
+
+char *operator_master_address(struct chubby *cell)
+{
+	char *address;
+
+	pthread_mutex_lock(&cell->users_mutex);
+	address = cell->linked_server != NULL ? mem_strdup(cell->linked_server) : NULL;
+	pthread_mutex_unlock(&cell->users_mutex);
+	return address;
 }
 
 const char *operator_trouble(const struct chubby *cell)

@@ -13,6 +13,9 @@ bool operator_disconnect(struct chubby *cell);
  * cell; NULL: neither. The text stays until chubby_disconnect(). */
 const char *operator_trouble(const struct chubby *cell);
 
+/* Returns the server to which the session last connected, or NULL; the caller frees it. */
+char *operator_master_address(struct chubby *cell);
+
 /* Names the sessions that wait for this process, the nearest first, with commas between them. */
 #define WITHIN_VARIABLE "CHUBBY_WITHIN"
 /* Returns that variable for a process for which this session waits; the caller frees it. */

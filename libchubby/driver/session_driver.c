@@ -317,6 +317,10 @@ static void network_act(struct chubby *cell, const struct session_action *a)
 				    a->question, &a->request,
 				    a->request.find_master.wait_ns + NS_PER_S));
 	} else if (a->kind == SESSION_CONNECT) {
+		pthread_mutex_lock(&cell->users_mutex);
+		free(cell->linked_server);
+		cell->linked_server = mem_strdup(session_server(cell->session, a->server));
+		pthread_mutex_unlock(&cell->users_mutex);
 		transport_connect(user, session_server(cell->session, a->server), a->link);
 	} else if (a->kind == SESSION_DISCONNECT) {
 		transport_disconnect(user, a->link, a->silent);

@@ -4,6 +4,9 @@
 
 #include <stdlib.h>
 
+#include "base/formats/recipe_nodes.h"
+#include "wire/handle.h"
+
 #define ROWS_ENOUGH 256u
 #define HOLDERS_MAX 64u /* of one shared lock */
 #define ROWS_MAX (ROWS_ENOUGH + HOLDERS_MAX)
@@ -111,11 +114,43 @@ static void take_lock(struct hold_search *query, const struct node *n)
 	}
 }
 
+/* A caller that may lock in a directory, but not list it, must not learn the names of past keys. */
+static bool may_name(struct search *s, struct bytes path)
+{
+	const uint64_t before = rights_work(s->master);
+	bool may;
+
+	if (s->query.may_see == NULL || s->query.scope != SEARCH_BELOW ||
+	    path.size == s->query.path.size)
+		return true;
+	may = cell_node_at(s->master->cell, path) != NULL ||
+	      path_allowed(s->master, s->in->r->principal, path, HANDLE_READ, NULL);
+	s->query.work += ROW_WORK + path.size / 4 +
+			 (rights_work(s->master) - before) * (SEARCH_WORK_MAX / RIGHTS_WORK_MAX);
+	return may;
+}
+
+/* The slots of a semaphore can have stricter ACLs than its directory. */
+static bool has_hidden_slots(struct search *s)
+{
+	const struct node *n;
+	char *path;
+
+	if (s->query.may_see == NULL || s->query.scope != SEARCH_SLOTS)
+		return false;
+	path = mem_format("%.*s/" SLOTS_NAME, (int)s->query.path.size,
+			  (const char *)s->query.path.data);
+	n = cell_node_at(s->master->cell, bytes_of_text(path));
+	free(path);
+	return n != NULL && !s->query.may_see(&s->query, n);
+}
+
 static void take_hold(struct hold_search *query, const struct history_page *page,
 		      const struct past_hold *hold)
 {
-	row_add(query, &(struct found_hold){hold->ended_unix_ms, hold->ended.n, .path = page->path,
-					    .past = *hold});
+	if (may_name((struct search *)query, page->path))
+		row_add(query, &(struct found_hold){hold->ended_unix_ms, hold->ended.n,
+						    .path = page->path, .past = *hold});
 }
 
 static struct wire_hold row_shown(const struct search *s, const struct found_hold *row)
@@ -162,6 +197,7 @@ bool holds_search(struct master *m, const struct inbound *in, const struct hold_
 	out->history.holds = holds;
 	out->history.count = f.count;
 	out->history.more_running = f.more_running;
-	out->history.complete_after_unix_ms = s.query.complete_after_unix_ms;
+	out->history.complete_after_unix_ms = has_hidden_slots(&s) ? in->at->wall_unix_ms
+								   : s.query.complete_after_unix_ms;
 	return true;
 }

@@ -102,8 +102,8 @@ def hot_locks():
         start(c, "queue", "work", f"{TEAM}/mail", "--", "true")
         start(c, "shards", f"{TEAM}/parts", "2", "--", "sleep", "1000")
         expected = [("a", "lock", 3, 1, 1), ("pool", "semaphore", 2, 1, 1),
-                    ("mail", "queue", 1, 0, 1), (keys, "per-key", 0, 0, 5),
-                    ("parts", "shards", 0, 2, 2)]
+                    (keys, "per-key", 0, 0, 5), ("parts", "shards", 0, 2, 2),
+                    ("mail", "queue", 1, 0, 1)]
 
         def ranking():
             return [(name, row["kind"], row["waiters"], row["holders"], row["holds"])
@@ -153,6 +153,16 @@ def rights():
             assert "without the role look" in c.chubby(*words, TEAM, tls=anna).stderr
             assert not ask(c, *words, TEAM)["restricted"]
             c.refuses(77, "", *words, f"{TEAM}/secret", tls=anna)
+
+        # Hidden slots make the answer unknown, and past keys need the right to read.
+        pool = f"{TEAM}/secret/pool"
+        c.chubby("acl", "set", pool, "--read", "team")
+        c.refuses(4, "", "who", pool, "--at", "1ms", tls=anna)
+        c.chubby("acl", "set", f"{TEAM}/secret", "--write", "team")
+        use(c, "secret/customer", "--ephemeral")
+        cells.wait_for("the deletion", lambda: "customer" not in c.chubby(
+            "ls", f"{TEAM}/secret").stdout)
+        assert "secret/customer" not in names(history(c, tls=anna))
 
 
 @case
