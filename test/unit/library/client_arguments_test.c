@@ -145,7 +145,7 @@ static void settings(void **state)
 		{"lease", NULL, NULL},
 		{"lease", "61s", "from 1s to 60s"},
 		{"lease", "0", "from 1s to 60s"},
-		{"lease", "5 x", "lease = 5 x: want"},
+		{"lease", "5 x", "lease = 5 x: expected"},
 		{"lease", "1,5s", "lease = 1,5s: a comma"},
 		{"timeout", "1.5m", NULL},
 		{"timeout", "soon", "timeout = soon: expected a time"},
