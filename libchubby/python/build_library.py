@@ -15,7 +15,8 @@ SOURCE_PATTERNS = (
     "deploy/third-party-notices.txt", "deploy/subprojects/*.wrap",
     "deploy/subprojects/packagefiles/*/meson.build", "proto/meson.build", "proto/chubby/*/*.proto",
     "proto/chubby/*/meson.build", "libchubby/**/meson.build", "libchubby/**/*.[ch]",
-    "libchubby/man/*", "libchubby/libchubby.map", "deploy/subprojects/packagecache/*")
+    "libchubby/man/*", "libchubby/libchubby.map", "libchubby/*.hpp",
+    "deploy/subprojects/packagecache/*")
 BUILD = """
 . deploy/dependencies.sh
 missing=$(dependencies_missing library)
