@@ -76,7 +76,7 @@ def every_case():
     files = {path: cases_of(path) for path in pathlib.Path(TOP, "test").glob("**/*_test.py")}
     missed = {(path, name) for path in files for name in files[path] or [""]}
     for test in json.loads(pathlib.Path(BUILD, "meson-info/intro-tests.json").read_bytes()):
-        words = test["cmd"][1:]
+        words = [word for word in test["cmd"][1:] if word != "-B"]
         if words and words[0].endswith("cell/run"):
             words.pop(0)
         for path in files:

@@ -325,6 +325,7 @@ cell_tests += [
 # chubby_hold.h, in holds/. CI runs the last two with sanitizers only.
 cell_tests += [
   ['hold_contract',    'cell',    300, 'hold_contract hold_costs'],
+  ['hold_contract-long', 'soak',  300, 'hold_costs', 'hold_contract benchmark'],
   ['hold_orders',      'nightly', 900, 'hold_orders'],
   ['hold_service',     'nightly', 900, 'hold_invoices'],
 ]
