@@ -163,7 +163,8 @@ def registration_and_its_client():
     assert os.waitpid(pid, 0)[1] == 0 and client.members(where) == {"a:1": "a:1"}
     own.close()
     wait_for("the keeper to end", lambda: not own._lasting)
-    assert client.members(where) == {} and own._session is None
+    wait_for("the withdrawal", lambda: client.members(where) == {})
+    assert own._session is None
     for value in "", "x" * 16385:
         with raises(chubby.InvalidArgument, "16 KiB"):
             client.register(where, value)
