@@ -20,8 +20,8 @@ import urllib.request
 HERE = os.path.dirname(os.path.abspath(__file__))
 READY_WITHIN_S = 180
 STOP_WITHIN_S = 20
-# Below those that the kernel gives to connections.
-PORTS = range(24000, 32000, 40)
+# Below those that the kernel gives to connections, and below those of test/lib/ports.py.
+PORTS = range(12000, 16000, 40)
 # The priority that chubbyd gives itself. Without the privilege, `nice` only warns.
 CHUBBYD_PRIORITY = ["nice", "-n", "-10"]
 
