@@ -17,12 +17,11 @@ int main(int argc, char **argv)
 {
 	const char *text = getenv("CHUBBY_FENCING_TOKEN");
 	const char *name = getenv("CHUBBY_FENCE_NAME");
-	struct fence fence = {name != NULL ? name : "",
-			      text != NULL ? strtoull(text, NULL, 10) : 0};
+	struct fence fence = {name, text != NULL ? strtoull(text, NULL, 10) : 0};
 	enum fenced_result result;
 	struct sqlite3 *db;
 
-	if (argc != 4 || fence.token == 0) {
+	if (argc != 4 || name == NULL || fence.token == 0) {
 		fprintf(stderr, "usage: chubby lock PATH -- fenced_write FILE NAME VALUE\n");
 		return 64;
 	}

@@ -26,7 +26,8 @@ def demo():
 
 def write(c, database, value, token):
     return subprocess.run([os.path.join(EXAMPLES, "fenced_write"), database, "job", value],
-                          env=dict(c.env, CHUBBY_FENCING_TOKEN=str(token)), capture_output=True)
+                          env=dict(c.env, CHUBBY_FENCING_TOKEN=str(token),
+                                   CHUBBY_FENCE_NAME="/ls/local/job"), capture_output=True)
 
 
 @case
