@@ -23,7 +23,7 @@ static int parse(const struct cli *c, struct request *r)
 		return EXIT_USAGE;
 	}
 	if (!number_parse(c->arguments[1], &n) || n < 1 || n > REPLICA_ID_MAX) {
-		say("\"%s\" is not a replica ID; `chubby member list` shows them", c->arguments[1]);
+		say("\"%s\" is not a replica number; see `chubby member list`", c->arguments[1]);
 		return EXIT_USAGE;
 	}
 	(is_to ? &r->transfer_master.to : &r->transfer_master.from)->n = (uint32_t)n;

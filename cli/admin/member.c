@@ -112,7 +112,7 @@ static int parse_replica(const char *text, struct replica_id *ret_replica)
 	uint64_t n;
 
 	if (!number_parse(text, &n) || n < 1 || n > REPLICA_ID_MAX) {
-		say("\"%s\" is not a replica ID; `chubby member list` shows them", text);
+		say("\"%s\" is not a replica number; see `chubby member list`", text);
 		return EXIT_USAGE;
 	}
 	ret_replica->n = (uint32_t)n;

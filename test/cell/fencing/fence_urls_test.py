@@ -68,7 +68,7 @@ REFUSED = (
     ("mysql://u:" + "s3cr" * 501 + "@h", "2000 bytes"), ("postgres://u:s3cr@h/d\r", "line break"),
     ("mysql://h?socketFactory=s3cr", "parameters"), ("mysql://h?tls_version=s3cr", "parameters"),
     ("redis://h?master_name=s3cr", "parameters"), ("mysql://h?sokcet=s3cr", "parameters"),
-    ("jdbc:s3cr", "wants"), ("host=h password=s3cr", "wants"))
+    ("jdbc:s3cr", "needs"), ("host=h password=s3cr", "needs"))
 
 
 def install(url, status=0, **how):
