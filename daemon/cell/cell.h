@@ -1246,5 +1246,6 @@ const char *cell_invariants(const struct cell *c);
 #include "cell/claims/claims.h"
 #include "cell/history_search.h"
 #include "cell/session_locks.h"
+#include "cell/slot_groups.h"
 
 #endif

@@ -4,7 +4,6 @@
 #include "cell/nodes.h"
 
 #include "base/check.h"
-#include "base/formats/recipe_nodes.h"
 #include "base/units.h"
 
 #include <stdlib.h>
@@ -22,57 +21,6 @@ static bool has_prefix(struct bytes text, struct bytes prefix)
 	return text.size >= prefix.size && memcmp(text.data, prefix.data, prefix.size) == 0;
 }
 
-struct bytes path_base_name(struct bytes path)
-{
-	size_t at = path.size;
-
-	while (at > 0 && path.data[at - 1] != '/')
-		at--;
-	return (struct bytes){path.data + at, path.size - at};
-}
-
-static bool is_number(struct bytes text)
-{
-	uint64_t number;
-
-	return text.size > 0 && text.size <= CELL_NUMBER_DIGITS &&
-	       number_scan(text, UINT32_MAX, &number) == text.size;
-}
-
-enum slot_group slot_group_by_name(struct bytes path)
-{
-	const struct bytes name = path_base_name(path), shard = bytes_of_text(SHARD_PREFIX);
-
-	if (has_prefix(name, shard) &&
-	    is_number((struct bytes){name.data + shard.size, name.size - shard.size}))
-		return SLOT_GROUP_SHARDS;
-	return slot_of_name(name) != 0 ? SLOT_GROUP_SEMAPHORE : SLOT_GROUP_NONE;
-}
-
-static struct bytes child_contents(const struct node_entry *directory, const char *name)
-{
-	const struct node_entry *n = node_child(directory, bytes_of_text(name));
-
-	return n != NULL ? n->node.contents : BYTES_NONE;
-}
-
-enum slot_group cell_slot_group(const struct cell *c, struct bytes directory)
-{
-	const struct node_entry *n = node_at(c, directory);
-	struct slot_count count;
-	struct bytes text;
-
-	if (n == NULL || n->node.kind != NODE_DIRECTORY || n->node.parent == 0)
-		return SLOT_GROUP_NONE;
-	text = child_contents(n, SLOTS_NAME);
-	if (text.size > 0 && slot_count_parse(text, &count))
-		return SLOT_GROUP_SEMAPHORE;
-	text = child_contents(n, SHARDS_NUMBER_FILE);
-	if (text.size > 0 && text.data[text.size - 1] == '\n')
-		text.size--;
-	return is_number(text) ? SLOT_GROUP_SHARDS : SLOT_GROUP_NONE;
-}
-
 bool search_covers(const struct hold_search *s, struct bytes path)
 {
 	if (!has_prefix(path, s->path))
@@ -85,18 +33,9 @@ bool search_covers(const struct hold_search *s, struct bytes path)
 	       slot_group_by_name(path) != SLOT_GROUP_NONE;
 }
 
-/* Waiters hold these locks too, so they would look like holders of the semaphore or the shards. */
 static bool is_internal(const struct cell *c, const struct hold_search *s, struct bytes path)
 {
-	const struct bytes name = path_base_name(path);
-
-	if (path.size == s->path.size)
-		return false;
-	if (bytes_equal(name, bytes_of_text(SLOTS_NAME)))
-		return cell_slot_group(c, path_directory(path)) == SLOT_GROUP_SEMAPHORE;
-	return (bytes_equal(name, bytes_of_text(SHARDS_NUMBER_FILE)) ||
-		bytes_equal(name, bytes_of_text(SHARDS_GATE))) &&
-	       cell_slot_group(c, path_directory(path)) == SLOT_GROUP_SHARDS;
+	return path.size != s->path.size && slot_group_lock_is_internal(c, path);
 }
 
 /* Returns the prefix of all paths below the searched one. */

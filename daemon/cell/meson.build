@@ -11,6 +11,6 @@ cell_lib = static_library('cell',
         'space/usage.c', 'znodes/aliases.c', 'znodes/roots.c', 'path_alias.c', 'znode_index.c',
         'znodes/change.c', 'znodes/checks.c', 'znodes/guest_end.c', 'znodes/guests.c',
         'znodes/identities.c', 'znodes/locks.c', 'znodes/lookups.c',
-        'znodes/nodes.c', 'znodes/parts.c', 'session_locks.c'),
+        'znodes/nodes.c', 'znodes/parts.c', 'session_locks.c', 'slot_groups.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [xxhash_dep])
 cell_dep = declare_dependency(link_with: cell_lib, include_directories: daemon_inc, dependencies: base_dep)
