@@ -143,7 +143,10 @@ def unlimited_waits() -> None:
         assert slot.acquire()
         waits = [Behind(client.queue(jobs.path).take), Behind(client.barrier(gate.path).wait),
                  Behind(client.semaphore(slot.path, 1).acquire)]
-        time.sleep(25)  # The master holds these requests for 30 or 60 seconds.
+        wait_for("the queue's waiter", lambda: other.lock(jobs.path).contenders())
+        # These durations define the outage. It must span the 30th and the 60th second, when the
+        # master would answer the held requests, but it must be shorter than the lease.
+        time.sleep(25)
         with silence():
             time.sleep(40)
         jobs.put(b"x")
