@@ -65,7 +65,7 @@ libchubby = shared_library('chubby', soversion: '0', version: meson.project_vers
 # A name without the version, for deploy/quickstart.
 alias_target('shared-library', libchubby)
 chubby_dep = declare_dependency(link_with: libchubby, include_directories: lib_inc)
-# For other projects, which are to find the public headers and none of those beside them.
+# Expose only the public headers to projects that use libchubby as a subproject.
 subdir('include')
 meson.override_dependency('libchubby', declare_dependency(link_with: libchubby,
   include_directories: public_inc, sources: public_header, version: meson.project_version()))

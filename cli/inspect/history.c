@@ -243,7 +243,7 @@ static int future_refuse(const struct inquiry *q, int64_t master_unix_ms)
 /* Asks for all pages. The caller releases `holds`, also after a failure. */
 static int inquire(struct inquiry *q)
 {
-	/* One more hold than the limit shows whether there are more. */
+	/* Request one hold beyond the limit, to detect that the list is truncated. */
 	struct newest_holds found = {.limit = q->limit > 0 ? q->limit + 1 : 0};
 	uint8_t cursor[WIRE_CURSOR_MAX_BYTES];
 	struct request r = {.kind = MESSAGE_HISTORY,

@@ -15,6 +15,7 @@
  *   space/      the capacity, and directory quotas
  *   claims/     locks with a time to live
  *   requests/   the other handlers
+ *   inspect/    queries that cover many locks
  *   lines/      waiters for slots and jobs
  *   locks/      lock-delays, and limited waits
  *   sessions/   leases, handles and lost locks

@@ -81,7 +81,7 @@ static void job_sends(struct state s)
 
 static void job_begins(struct state s, uint8_t kind)
 {
-	s.stream += s.has_call; /* It gives up its open call. */
+	s.stream += s.has_call; /* The sender abandons its open call. */
 	s.step++;
 	s.kind = kind;
 	s.has_call = true;

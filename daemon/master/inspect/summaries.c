@@ -1,7 +1,8 @@
-/* One page of lock statistics. A lock or group can have several rows, which the client adds up. */
+/* Returns one page of lock statistics. A lock or group can have several rows, which the client
+ * adds up. */
 #include "master/inspect/search.h"
 #include "master/lines/line.h"
-#include "master/requests/since.h"
+#include "master/inspect/since.h"
 
 #include <stdlib.h>
 

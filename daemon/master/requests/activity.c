@@ -50,7 +50,8 @@ int64_t lease_overdue_ns(const struct master *m, const struct lease *l)
 		return time_later(used_ns - l->lease_ns / 3 * 2, 0);
 	if (l->keepalive != NULL)
 		return 0;
-	/* It fell silent under an earlier master, which recorded only its remaining time. */
+	/* The session stopped renewing its lease under an earlier master, which recorded only the
+	 * remaining time of the lease. */
 	if (l->marked && !l->created_here && !l->has_returned)
 		return time_later(time_later(late_ns, MASTER_SILENT_NS),
 				  used_ns - renewal_interval_ns(l->lease_ns, true));

@@ -1,7 +1,7 @@
 /* Requests of operators: list locks and sessions, end a session, ask for rights. */
 #include "master/inspect/search.h"
 #include "master/requests/activity.h"
-#include "master/requests/since.h"
+#include "master/inspect/since.h"
 #include "wire/handle.h"
 #include "wire/path.h"
 

@@ -1,7 +1,7 @@
 /* Answers who has held a lock, and sets the limits of that history. The cell keeps it. */
 #include "master/master_internal.h"
 #include "master/requests/history_search.h"
-#include "master/requests/since.h"
+#include "master/inspect/since.h"
 #include "wire/handle.h"
 
 #define PAGE_MAX 256u

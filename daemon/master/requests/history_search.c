@@ -1,5 +1,5 @@
-/* One page of the holds at or below a path. With a small limit, it has only the newest holds of its
- * step, because the others cannot be among the newest of the whole search. */
+/* Returns one page of the holds at or below a path. With a small limit, a page has only the newest
+ * holds of its step, because the others cannot be among the newest of the whole search. */
 #include "master/requests/history_search.h"
 
 #include <stdlib.h>

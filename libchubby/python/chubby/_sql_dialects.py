@@ -65,7 +65,7 @@ class Postgresql(Dialect):
             super().execute(*statement)
             return
         # Prepared statements can fail behind PgBouncer, and the connection's cursor class may use
-        # other placeholders.
+        # a parameter style other than %s.
         with self.module.Cursor(self.db) as cursor:
             cursor.execute(*statement, prepare=False)
 

@@ -104,7 +104,7 @@ def mongodb(room):
     client.admin.command("replSetInitiate",
                          {"_id": "test", "members": [{"_id": 0, "host": f"127.0.0.1:{port}"}]})
     wait_for("a primary", lambda: client.admin.command("hello")["isWritablePrimary"])
-    client.close()  # Its connection predates the replica set, and does not support sessions.
+    client.close()  # The connection predates the replica set, and does not support sessions.
     return pymongo.MongoClient(os.environ["MONGODB_URL"])
 
 

@@ -293,7 +293,7 @@ static void lapse(void)
 	victims_notice();
 	ask("start");
 	chubby_hold_free(take(client, PATH "-later", NULL));
-	ask("exits 0 check %s", sequencers[POLLED]); /* So the session has survived. */
+	ask("exits 0 check %s", sequencers[POLLED]); /* The session has survived. */
 	victims_free();
 }
 

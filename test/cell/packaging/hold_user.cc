@@ -45,7 +45,7 @@ static void stops([[maybe_unused]] const client &other, [[maybe_unused]] const h
 
 int main()
 {
-	hold first = client().acquire(path, 1min); /* It outlives its client. */
+	hold first = client().acquire(path, 1min); /* The hold outlives its client. */
 	const uint64_t token = first.token();
 	const client other;
 
