@@ -18,6 +18,12 @@ def outlast_leases() -> None:
     time.sleep(LEASE_S)
 
 
+def handshakes(c: Any) -> int:
+    """Counts the TLS handshakes with clients, including those that failed."""
+    return sum(m["tls_handshakes_total"] + m["tls_handshakes_failed_total"]
+               for m in map(c.metrics, c.first_machines()))
+
+
 def kill_master(c: Any) -> None:
     master = c.wait_master()
     c.kill(master)
