@@ -47,6 +47,8 @@ type answer struct {
 	*pb.ServerEnvelope
 	link   *link
 	unsure bool // an earlier attempt got no answer, and may have taken effect
+
+	late <-chan *pb.ServerEnvelope // gets the answer for which the caller has stopped waiting
 }
 
 // header is for the next request. The caller holds mu.
@@ -97,7 +99,8 @@ func (s *session) call(ctx context.Context, how manner,
 		} else if caller := ctx; how&numbered != 0 && caller.Done() != nil {
 			wanted = func() bool { return s.isLive(caller) }
 		}
-		reply := a.link.exchange(ctx, outgoing{build(header), wanted})
+		pending := a.link.enqueue(outgoing{build(header), wanted})
+		reply := a.link.receive(ctx, pending)
 		if reply.GetError().GetCode() != pb.Code_RESOURCE_EXHAUSTED {
 			limitedSince = time.Time{}
 		} else if limitedSince.IsZero() {
@@ -106,6 +109,7 @@ func (s *session) call(ctx context.Context, how manner,
 		if reply == nil {
 			a.unsure = true
 			if ctx.Err() != nil && ctx != s.ctx {
+				a.late = pending
 				return a, ended(ctx)
 			}
 			continue
@@ -190,9 +194,8 @@ func (s *session) retire(number uint64) {
 	}
 }
 
-// exchange returns nil if ctx or the link ends before the answer comes.
-func (k *link) exchange(ctx context.Context, request outgoing) *pb.ServerEnvelope {
-	answer := k.enqueue(request)
+// receive returns nil if ctx or the link ends before the answer comes.
+func (k *link) receive(ctx context.Context, answer <-chan *pb.ServerEnvelope) *pb.ServerEnvelope {
 	select {
 	case reply := <-answer:
 		return reply

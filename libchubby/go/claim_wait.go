@@ -124,12 +124,28 @@ func (w *claimWait) ask(ctx context.Context, s *session) (*pb.ClaimReply, error)
 				Host: s.process.host, Pid: s.process.pid, Command: s.process.command}}}
 		})
 	w.sendings += sendings
+	if a.late != nil && w.claimID != nil {
+		s.client.spawn(func() { w.undo(s, a.link.receive(s.ctx, a.late).GetClaim()) })
+	}
 	if !w.wasQueued {
 		w.roundTrip = clock.Now() - w.sent
 	}
 	w.isNext = a.GetClaim().GetIsNext()
 	w.isOver = err == nil && !w.isNext && waitMs > 0 && millis(waitMs) < maxClaimWait
 	return a.GetClaim(), err
+}
+
+// undo gives back a grant that came too late for the caller. The master keeps that grant if anyone
+// has used the ID since.
+func (w *claimWait) undo(s *session, late *pb.ClaimReply) {
+	if late.GetGrant() == nil || late.AlreadyHeld || late.Stamp == nil {
+		return
+	}
+	_, _, _ = s.callAboutClaim(s.ctx, look, func(h *pb.Header, stamp *pb.Stamp) *pb.ClientEnvelope {
+		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Extend{Extend: &pb.ExtendRequest{
+			Header: h, Stamp: stamp, Path: w.path, Id: w.id, LifeMs: ceilMs(w.ttl),
+			FencingToken: math.MaxInt64, Undoes: late.Stamp}}}
+	})
 }
 
 // isNear reports whether the context's deadline is at most that far away.

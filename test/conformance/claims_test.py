@@ -137,18 +137,39 @@ def check_release_between_requests(s, d):
     s.wait_free()
 
 
+def check_grant_after_cancel(s, d):
+    """The second request is slow, and collects the lock after its caller has gone."""
+    rival, relay = s.rival(), s.relays[1]
+    connections = relay.accepted
+    relay.stall_at(b"run-44", skip=1)
+    d.send("claim", "slow", PATH, "run-44", HOUR_MS, -1)
+    cells.wait_for("the second request", lambda: not relay.open.is_set())
+    rival.end()
+    rival.process.wait(ANSWER_S)
+    d.send("cancel", "slow")
+    d.expect("slow", "failed")
+    relay.open.set()
+    answer = ask(d, "claim", "run-45", HOUR_MS, int(cases.HANG_S * 1000))
+    if answer == "busy" and relay.accepted != connections:
+        raise cases.Late("the client has reconnected, and so never saw the grant")
+    assert answer.startswith("granted"), f"a cancelled call has kept the lock: {answer}"
+    for each in "run-44", "run-45":
+        ask(d, "release", each)
+
+
 def check_passing_over(s, d):
-    rival = s.rival()
+    rival, queued = s.rival(), time.monotonic()
     assert ask(d, "claim", "timed-out", HOUR_MS, 50) == "busy"
     d.send("claim", "gone", PATH, "cancelled", HOUR_MS, -1)
     s.wait_waiters(2)
     d.send("cancel", "gone")
     d.expect("gone", "failed")
+    ask(d, "release", "other")  # The requests of the cancelled call arrive before this one.
     rival.end()
     began = time.monotonic()
     grant(d, "claim", "next", HOUR_MS, -1)
     cases.within(1, time.monotonic() - began, "passing two waiters")
-    cases.assert_if_in_time(s.who()["waiter_count"] == 2, time.monotonic() - began, 3,
+    cases.assert_if_in_time(s.who()["waiter_count"] == 2, time.monotonic() - queued, PLACE_S - 1,
                             "the waiters have lost their places")
     for each in "timed-out", "cancelled", "next":
         ask(d, "release", each)
@@ -159,7 +180,8 @@ def calls(command):
     """the three calls are idempotent; only an id that the caller never learned is cleaned up"""
     with playing(command, LONGEST_S) as (s, d):  # The checks share a driver, since JVMs are costly.
         for check in (check_hold, check_options, check_waits, check_late_copies,
-                      check_release_between_requests, check_passing_over, check_lost_answers):
+                      check_release_between_requests, check_grant_after_cancel, check_passing_over,
+                      check_lost_answers):
             check(s, d)
         tokens = grant(d, "claim", "-", HOUR_MS, 0, path=PATH + "-kept")
         d.end()

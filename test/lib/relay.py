@@ -99,6 +99,7 @@ class Relay:
         self.open.set()
         self.generation = 0
         self.late = []
+        self.stall = None
         self.accepted = 0
         self.returned = 0  # bytes to the clients
         self.listener = socket.create_server((host, port))
@@ -125,14 +126,17 @@ class Relay:
         self.late.append(LateRequest(marker, skip))
         return self.late[-1]
 
+    def stall_at(self, marker, skip=0):
+        """Clears `open` just before the request that delay() would keep back. Nothing is lost."""
+        self.stall = LateRequest(marker, skip)
+
     def mend(self):
         """Breaks the connections that are open now, with what waits in them. New ones work."""
-        self.deaf = False
         with self.line:
-            sockets = list(self.sockets)
-        for s in sockets:
-            with contextlib.suppress(OSError):
-                s.shutdown(socket.SHUT_RDWR)
+            for s in list(self.sockets):
+                with contextlib.suppress(OSError):
+                    s.shutdown(socket.SHUT_RDWR)
+            self.deaf = False  # Any earlier, an answer that is to be lost could still pass.
         self.open.set()
 
     def accept(self):
@@ -198,6 +202,9 @@ class Relay:
                     late.answered.set()
             if there and any(late.takes(b, data) for late in self.late):
                 return
+            if there and (stall := self.stall) and stall.takes(b, data):
+                self.stall = None
+                self.open.clear()
             while link.blocks(len(data)):
                 if self.closed.wait(0.05):
                     break

@@ -317,6 +317,7 @@ final class Calls {
         if (stamp.getEpoch() != 0) {
             session.cell.claimStamp = stamp;
         }
+        call.request.onAnswer().accept(answer);
         if (!answer.hasError()) {
             finish(call, answer, null);
             return;
@@ -332,7 +333,6 @@ final class Calls {
         }
         if (error.hasStamp()) {
             call.sendings--;
-            call.request.onStaleStamp().run();
             send(call);
         } else if (error.getCode() == Wire.Code.NOT_MASTER
                 || error.getCode() == Wire.Code.EPOCH_CHANGED) {

@@ -20,6 +20,7 @@ final class ClaimCall {
 
     /** No lock has this token, so an extension with it only ends a wait. */
     private static final long LEAVE_TOKEN = Long.MAX_VALUE;
+    private static final int LEAVE_LIFE_MS = 1000;
 
     private final Cell cell;
     private final String path;
@@ -28,6 +29,10 @@ final class ClaimCall {
     private long sentMs;
     private long sentUnixMs;
     private boolean isAbandoned;
+    /** The caller, who chose the id, has returned without the lock. */
+    private boolean hasLeft;
+    /** The stamp of the reply by which this call acquired the lock, or null. */
+    private Wire.Stamp grantStamp;
     /** The hold time of the latest request. */
     private volatile long waitMs;
 
@@ -90,9 +95,20 @@ final class ClaimCall {
             isSettled = claim != null || waitMs > 0 && waitMs < WAIT_MAX_MS;
             return claim;
         } finally {
-            if (!isSettled && !request.getTryOnly() && sendings > 0) {
-                cell.run(() -> sendInBackground(extension(request.getLifeMs(), LEAVE_TOKEN)));
+            if (!isSettled) {
+                cell.run(() -> leave(!request.getTryOnly() && sendings > 0));
             }
+        }
+    }
+
+    /**
+     * Ends the wait, or gives back a grant that came too late for the caller. The master keeps that
+     * grant if anyone has used the id since.
+     */
+    private void leave(boolean mayBeQueued) {
+        hasLeft = true;
+        if (mayBeQueued || grantStamp != null) {
+            sendInBackground(extension(LEAVE_LIFE_MS, LEAVE_TOKEN));
         }
     }
 
@@ -182,7 +198,7 @@ final class ClaimCall {
             waitMs = wasQueued ? Math.max(1, Math.min(WAIT_MAX_MS, ceilMs(end.leftNs()))) : 0;
             envelope.setClaim(request.setHeader(header).setStamp(stamp(header)).setId(id)
                     .setWaitMs((int) waitMs));
-        }, this::noteRefusal);
+        }, this::noteAnswer);
     }
 
     Claim extend(Duration ttl, long token) throws InterruptedException {
@@ -199,7 +215,10 @@ final class ClaimCall {
             envelope.setExtend(Wire.ExtendRequest.newBuilder().setHeader(header)
                     .setStamp(stamp(header)).setPath(path).setId(id).setLifeMs(lifeMs)
                     .setFencingToken(token));
-        }, this::noteRefusal);
+            if (grantStamp != null) {
+                envelope.setExtend(envelope.getExtend().toBuilder().setUndoes(grantStamp));
+            }
+        }, this::noteAnswer);
     }
 
     boolean release() throws InterruptedException {
@@ -213,7 +232,7 @@ final class ClaimCall {
                     Wire.UnclaimRequest.newBuilder().setHeader(header).setPath(path).setId(id);
             // A closing client could not repeat the request, and an abandoned id is never reused.
             envelope.setUnclaim(isAbandoned ? request : request.setStamp(stamp(header)));
-        }, this::noteRefusal);
+        }, this::noteAnswer);
     }
 
     /** The stamp lets the master refuse a copy of the request that arrives late. */
@@ -222,8 +241,16 @@ final class ClaimCall {
                 : Wire.Stamp.newBuilder().setEpoch(header.getEpoch()).build();
     }
 
-    private void noteRefusal() {
-        sendings--;
+    private void noteAnswer(Wire.ServerEnvelope answer) {
+        Wire.ClaimReply reply = answer.getClaim();
+        if (answer.getError().hasStamp()) {
+            sendings--; // It had no effect, and is repeated with the new stamp.
+        } else if (reply.hasGrant() && !reply.getAlreadyHeld() && reply.hasStamp()) {
+            grantStamp = reply.getStamp();
+            if (hasLeft) {
+                leave(false);
+            }
+        }
     }
 
     private void noteSending() {

@@ -7,18 +7,19 @@ import chubby.internal.Wire.MultiOp;
 import com.google.protobuf.ByteString;
 import java.util.List;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 
 /**
  * A request without its header, which is made each time that it is sent.
  *
  * @param kind decides how the session treats it
  * @param writer puts the request with the given header into an envelope
- * @param onStaleStamp is told that a sending had no effect, and is repeated with a new stamp
+ * @param onAnswer sees the answer to each sending, even after the call was abandoned
  */
 record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> writer,
-        Runnable onStaleStamp) {
+        Consumer<Wire.ServerEnvelope> onAnswer) {
     Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> writer) {
-        this(kind, writer, () -> { });
+        this(kind, writer, answer -> { });
     }
 
     enum Kind {
