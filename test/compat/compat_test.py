@@ -32,9 +32,9 @@ def read_differences():
     for where, text, reason in table("differences.txt"):
         version, row, name = where.split()
         assert text and release.find(version) and row in ROWS, f"invalid difference: {where}"
-        assert re.match(r"(corrected|reworded): \S", reason), f"invalid reason: {reason}"
+        assert re.match(r"(corrected|reworded|racy): \S", reason), f"invalid reason: {reason}"
         if release.find(version) == release.LISTED:
-            found.append((row, name, text))
+            found.append((row, name, text, reason.startswith("racy")))
     return found
 
 
@@ -90,7 +90,8 @@ def run_go(top, room, _, *selection):
 
 
 def judge(row, r, names, passed, failures):
-    expected = [(name, text) for where, name, text in DIFFERENCES if where == row and name in names]
+    expected = [(name, text) for where, name, text, is_racy in DIFFERENCES
+                if where == row and name in names and (not is_racy or name in dict(failures))]
     problems = [f"{name} failed" for name, message in failures
                 if not any(name == n and text in message for n, text in expected)]
     problems += [f"{name} did not fail with '{text}': update differences.txt"
