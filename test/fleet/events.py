@@ -19,9 +19,8 @@ def outlast_leases() -> None:
 
 
 def handshakes(c: Any) -> int:
-    """Counts the TLS handshakes with clients, including those that failed."""
-    return sum(m["tls_handshakes_total"] + m["tls_handshakes_failed_total"]
-               for m in map(c.metrics, c.first_machines()))
+    """Counts the completed TLS handshakes with clients."""
+    return sum(c.metrics(i)["tls_handshakes_total"] for i in c.first_machines())
 
 
 def kill_master(c: Any) -> None:
