@@ -1,6 +1,7 @@
 #include "tls/acceptor.h"
 
 #include "base/clock.h"
+#include "base/os/tcp.h"
 #include "support/log.h"
 
 #include <errno.h>
@@ -115,14 +116,11 @@ void connection_socket_watch(struct tls_acceptor *a, struct connection_socket *s
 
 void tls_connection_new(struct tls_acceptor *a, int fd, const struct names_place *client)
 {
-	const int one = 1, unacknowledged_ms = UNACKNOWLEDGED_MS;
 	struct tls_connection *c;
 
 	if (a->count[CONNECTION_HANDSHAKE] >= HANDSHAKES_MAX)
 		tls_connection_free(a, a->connections[CONNECTION_HANDSHAKE]);
-	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-	(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unacknowledged_ms,
-			 sizeof(unacknowledged_ms));
+	(void)tcp_configure(fd, UNACKNOWLEDGED_MS);
 	c = mem_zalloc(sizeof(*c));
 	c->state = CONNECTION_HANDSHAKE;
 	c->client = (struct connection_socket){.fd = fd, .connection = c, .writable = true};

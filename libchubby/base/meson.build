@@ -14,7 +14,7 @@ base_lib = static_library('base',
     'znodes/ip_range.c',
     'table.c', 'time.c', 'timers.c', 'units.c', 'utf8.c', 'znodes/znode.c', 'formats/ini.c', 'formats/json.c', 'formats/pem.c',
     'formats/saved_text.c', 'os/complain.c', 'os/fatal_signal.c',
-    'os/directory.c', 'os/names.c', 'os/ordinary.c', 'os/place.c', 'os/service.c', 'os/thread.c'),
+    'os/directory.c', 'os/names.c', 'os/ordinary.c', 'os/place.c', 'os/service.c', 'os/tcp.c', 'os/thread.c'),
   include_directories: lib_inc, implicit_include_directories: false,
   dependencies: [xxhash_dep.partial_dependency(compile_args: true, includes: true)], pic: true)
 base_dep = declare_dependency(link_with: base_lib, include_directories: lib_inc)

@@ -26,6 +26,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/os/place.h"
+#include "base/os/tcp.h"
 #include "base/time.h"
 #include "net/accept/connections.h"
 
@@ -274,12 +275,9 @@ static struct client_identity *identity_of(int fd)
 
 static void give(struct plain_acceptor *a, int fd, int64_t now_ns)
 {
-	const int one = 1, unacknowledged_ms = UNACKNOWLEDGED_MS;
 	struct client_identity *client = identity_of(fd);
 
-	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-	(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &unacknowledged_ms,
-			 sizeof(unacknowledged_ms));
+	(void)tcp_configure(fd, UNACKNOWLEDGED_MS);
 	young_add(a, fd, now_ns);
 	connections_give_plain(a->connections, a->server, fd, client);
 	client_identity_unref(client);
