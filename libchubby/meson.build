@@ -12,7 +12,7 @@ chubby_transport = static_library('chubby_transport',
   files('transport/caller.c', 'transport/certificate_error.c', 'transport/connection.c',
     'transport/credentials.c', 'transport/descriptors.c', 'transport/dial.c', 'transport/http2.c',
     'transport/mux.c', 'transport/openssl.c', 'transport/question.c', 'transport/shared_question.c',
-    'transport/tls.c', 'transport/standby.c', 'transport/transport.c'),
+    'transport/race.c', 'transport/tls.c', 'transport/standby.c', 'transport/transport.c'),
   kwargs: part_options)
 chubby_support = static_library('chubby_support',
   files('support/callback_threads.c', 'support/cancellation.c', 'support/cell_route.c',

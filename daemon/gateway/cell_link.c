@@ -186,6 +186,7 @@ struct session *cell_link_begin(struct cell_link *l, int64_t pause_ns)
 	clock_random_bytes(&config.seed, sizeof(config.seed));
 	l->session = session_new(&config, now_ns);
 	l->user = transport_user_new(l->transport, l, false);
+	session_observe(l->session, transport_contact, l->user);
 	l->search_at_ns = l->refresh.route.is_listed ? TIME_NEVER : now_ns + pause_ns;
 	route_refresh_begin(&l->refresh, now_ns + pause_ns, l->connect_ns, false);
 	return l->session;
@@ -212,8 +213,15 @@ void cell_link_free(struct cell_link *l)
 
 void cell_link_carry_out(struct cell_link *l, const struct session_action *a)
 {
+	/* A gateway stands for many clients, so its handshakes do not yield to a fleet. */
+	transport_user_pace(l->user, (struct reconnect_pace){session_lease_end(l->session), false});
 	switch (a->kind) {
+	case SESSION_RACE:
+		transport_race(l->user, a->link);
+		break;
 	case SESSION_ASK:
+		if (a->redials)
+			transport_redial(l->user, session_server(l->session, a->server));
 		/* The server may hold the answer for this time, and then it is under way. */
 		CHECK(transport_ask(l->user, session_server(l->session, a->server), a->place,
 				    a->question, &a->request,
@@ -284,6 +292,8 @@ static void event_give(struct cell_link *l, const struct transport_event *e)
 		session_answer(l->session, now_ns, e->question, e->answered, &e->reply);
 	else if (e->kind == TRANSPORT_MESSAGE)
 		session_message(l->session, now_ns, e->link, e->call_id, &e->reply);
+	else if (e->is_replaced)
+		session_link_replaced(l->session, now_ns, e->link);
 	else
 		session_link_lost(l->session, now_ns, e->link, &e->reply);
 }

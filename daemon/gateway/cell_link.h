@@ -4,7 +4,7 @@
  *
  *   s = cell_link_begin(l, 0);
  *   for (;;) {
- *           take session_actions(s), and give the four for the transport to cell_link_carry_out()
+ *           take session_actions(s), and give those for the transport to cell_link_carry_out()
  *           cell_link_next(l, session_next_tick(s));
  *   }
  */

@@ -298,20 +298,14 @@ static void message_hand_over(struct chubby_call *c, struct arena *message)
 	arena_init(message, TRANSPORT_ARENA_MAX_BYTES);
 }
 
-static void connections_report(struct chubby *cell)
-{
-	for (uint32_t i = 0; i < session_standby_servers(cell->session); i++)
-		session_server_connected(cell->session, i,
-					 transport_is_connected(cell->member.user,
-								session_server(cell->session, i)));
-}
-
 static void network_act(struct chubby *cell, const struct session_action *a)
 {
 	struct transport_user *user = cell->member.user;
 
-	transport_user_queues(user, session_is_in_crowd(cell->session));
+	transport_user_pace(user, session_pace(cell->session));
 	if (a->kind == SESSION_ASK) {
+		if (a->redials)
+			transport_redial(user, session_server(cell->session, a->server));
 		/* The server may hold the answer for this time, and then it is under way. */
 		CHECK(transport_ask(user, session_server(cell->session, a->server), a->place,
 				    a->question, &a->request,
@@ -324,10 +318,11 @@ static void network_act(struct chubby *cell, const struct session_action *a)
 		transport_connect(user, session_server(cell->session, a->server), a->link);
 	} else if (a->kind == SESSION_DISCONNECT) {
 		transport_disconnect(user, a->link, a->silent);
+	} else if (a->kind == SESSION_RACE) {
+		transport_race(user, a->link);
 	} else {
 		transport_standby(user, session_server(cell->session, a->server), &a->request,
 				  a->until_ns);
-		connections_report(cell);
 	}
 }
 
@@ -350,6 +345,7 @@ static void actions_carry_out(struct chubby *cell, struct arena *message)
 		case SESSION_CONNECT:
 		case SESSION_DISCONNECT:
 		case SESSION_STANDBY:
+		case SESSION_RACE:
 			network_act(cell, a);
 			break;
 		case SESSION_SEND:
@@ -523,6 +519,7 @@ void session_driver_posted(struct chubby *cell)
 		cell->member.user = transport_user_new(library_thread_transport(cell), cell,
 						       cell->own_connection);
 		transport_user_secure(cell->member.user, cell->tls);
+		session_observe(cell->session, transport_contact, cell->member.user);
 		agreement_recall(cell);
 		actions_carry_out(cell, NULL);
 	}
@@ -537,8 +534,6 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 	int64_t now_ns = input_time(cell);
 
 	link_activity_report(cell, now_ns);
-	if (ev->kind != TRANSPORT_MESSAGE || ev->reply.error == ERROR_NOT_MASTER)
-		connections_report(cell);
 	if (ev->shortage != SHORTAGE_NONE)
 		session_lacks(cell->session, ev->kind == TRANSPORT_ANSWER ? ev->question : ev->link,
 			      ev->shortage);
@@ -554,7 +549,10 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 		session_message(cell->session, now_ns, ev->link, ev->call_id, &ev->reply);
 		break;
 	case TRANSPORT_LINK_LOST:
-		session_link_lost(cell->session, now_ns, ev->link, &ev->reply);
+		if (ev->is_replaced)
+			session_link_replaced(cell->session, now_ns, ev->link);
+		else
+			session_link_lost(cell->session, now_ns, ev->link, &ev->reply);
 		break;
 	case TRANSPORT_TIMEOUT:
 	case TRANSPORT_POSTED:

@@ -25,15 +25,23 @@
 #define PAUSE_MOST_WITH_CALL_NS (1 * NS_PER_S)
 /* Leaves several attempts at each replica within the grace period. */
 #define RETRY_MOST_NS (8 * NS_PER_S)
+/* So many unanswered handshakes mean a slow cell, and not a few frozen replicas. */
+#define SLOW_HANDSHAKES 3u
+#define DIAL_NEXT_SLOWLY_NS (2 * NS_PER_S)
 
 bool crowd_is_there(const struct session *s)
 {
 	return s->return_within_ns > 0;
 }
 
-bool session_is_in_crowd(const struct session *s)
+struct reconnect_pace session_pace(const struct session *s)
 {
-	return crowd_is_there(s);
+	return (struct reconnect_pace){s->lease_end_ns, crowd_is_there(s)};
+}
+
+int64_t crowd_bound_ns(const struct session *s, int64_t pause_ns)
+{
+	return reconnect_bound_ns(pause_ns, s->lease_end_ns, s->now_ns);
 }
 
 /* Whether no caller waits for an answer of the cell. Callers that wait for a lock keep their
@@ -74,6 +82,46 @@ int64_t crowd_ask_after_ns(const struct session *s, uint32_t asked)
 	return left_ns > 0 ? time_earlier(after_ns, left_ns / ASKED_IN_TIME * asked) : after_ns;
 }
 
+void crowd_note_use(struct session *s, const struct server *v)
+{
+	if (server_contact(s, v) == CONTACT_NONE)
+		s->dialled_ns = s->now_ns;
+}
+
+/* A replica that has accepted a connection will name the master, unless it is frozen or cut off
+ * from its quorum. That may be true of one, but hardly of half of them besides the lost master. */
+int64_t crowd_dial_at_ns(const struct session *s)
+{
+	const int64_t left_ns = s->lease_end_ns - s->dialled_ns;
+	const bool is_attaching = s->link_state == LINK_ATTACHING &&
+				  server_contact(s, &s->servers[s->link_server]) ==
+					  CONTACT_HANDSHAKE;
+	const bool can_wait = crowd_is_there(s) && is_calm(s);
+	uint32_t reached = 0, handshakes = 0;
+
+	for (uint32_t i = 0; i < s->server_count; i++) {
+		const enum contact contact = server_contact(s, &s->servers[i]);
+
+		handshakes += contact == CONTACT_HANDSHAKE;
+		reached += contact != CONTACT_NONE && !server_is_dead_end(s, &s->servers[i]) &&
+			   (i != s->link_server || is_attaching);
+	}
+	if (s->dialled_ns == 0 || reached == 0 ||
+	    (!crowd_is_there(s) && handshakes < SLOW_HANDSHAKES &&
+	     !(is_attaching && reached > handshakes)))
+		return 0;
+	if (reached >= 2 && reached >= servers_member_count(s) / 2)
+		return s->dialled_ns +
+		       (can_wait ? RETRY_MOST_NS
+				 : reconnect_bound_ns(DIAL_NEXT_SLOWLY_NS, s->lease_end_ns,
+						      s->dialled_ns));
+	if (!can_wait)
+		return s->dialled_ns +
+		       reconnect_bound_ns(ASK_NEXT_NS, s->lease_end_ns, s->dialled_ns);
+	return s->dialled_ns +
+	       (left_ns > 0 ? time_earlier(left_ns / 2, RETRY_MOST_NS) : RETRY_MOST_NS);
+}
+
 /* The longest pause before this attempt. */
 static int64_t pause_most_ns(const struct session *s, bool was_live)
 {
@@ -85,7 +133,7 @@ static int64_t pause_most_ns(const struct session *s, bool was_live)
 		return is_calm(s) ? time_earlier(s->return_within_ns,
 						 (s->lease_end_ns - s->now_ns) / 2)
 				  : 0;
-	most_ns = time_earlier(PAUSE_FIRST_NS << doubled, s->return_within_ns);
+	most_ns = crowd_bound_ns(s, time_earlier(PAUSE_FIRST_NS << doubled, s->return_within_ns));
 	return is_calm(s) ? most_ns : time_earlier(most_ns, PAUSE_MOST_WITH_CALL_NS);
 }
 

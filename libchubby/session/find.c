@@ -8,8 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/address.h"
-
 #define ASKED_AT_ONCE 2u
 #define ASK_NEXT_NS (200 * NS_PER_MS)
 /* Pauses before a question is asked again: short at first, since a cell comes back within
@@ -23,6 +21,8 @@
  * the time in which the others hear of it. */
 #define DEPOSED_NEWS_NS (20 * NS_PER_MS)
 #define DEPOSED_AGAIN_NS (8 * NS_PER_MS)
+/* A postponed question checks this often whether the other connections have failed. */
+#define DIAL_CHECK_NS (500 * NS_PER_MS)
 
 /* The pause after `vain` attempts that led to nothing. */
 static int64_t doubled_ns(int64_t pause_ns, uint32_t vain)
@@ -36,56 +36,8 @@ static int64_t retry_ns(struct session *s, struct server *v)
 {
 	int64_t pause_ns = doubled_ns(REFUSED_NS, v->vain++);
 
-	pause_ns = time_later(pause_ns, crowd_retry_ns(s));
-	return s->now_ns + rng_between(&s->rng, pause_ns / 2, pause_ns / 2 * 3);
-}
-
-/* Makes room for one more server; NULL: there is none. A process may outlive many machines of
- * the cell. */
-static struct server *server_place(struct session *s)
-{
-	struct server *oldest = NULL;
-
-	if (s->server_count < SESSION_SERVERS_MAX)
-		return &s->servers[s->server_count++];
-	for (uint32_t i = s->given_count; i < s->server_count; i++) {
-		struct server *v = &s->servers[i];
-
-		if (v->named_ns < s->now_ns &&
-		    (s->link_state == LINK_NONE || s->link_server != i) &&
-		    (oldest == NULL || v->named_ns < oldest->named_ns))
-			oldest = v;
-	}
-	for (uint32_t i = 0; oldest != NULL && i < s->server_count; i++) {
-		if (s->servers[i].replica == (uint32_t)(oldest - s->servers))
-			s->servers[i].replica = i;
-	}
-	return oldest;
-}
-
-bool server_learn(struct session *s, struct bytes address, uint32_t *ret_server)
-{
-	struct server *v;
-
-	if (!trial_allows(address, s->given_count == 0))
-		return false;
-	for (uint32_t i = 0; i < s->server_count; i++) {
-		if (bytes_equal(bytes_of_text(s->servers[i].address), address)) {
-			s->servers[i].named_ns = s->now_ns;
-			*ret_server = i;
-			return true;
-		}
-	}
-	v = server_place(s);
-	if (v == NULL)
-		return false;
-	memset(v, 0, sizeof(*v));
-	memcpy(v->address, address.data, address.size);
-	v->ask_at_ns = TIME_NEVER;
-	v->named_ns = s->now_ns;
-	*ret_server = v->replica = (uint32_t)(v - s->servers);
-	s->trials.of[v->replica] = (struct trial){0};
-	return true;
+	pause_ns = crowd_bound_ns(s, time_later(pause_ns, crowd_retry_ns(s)) / 2 * 3);
+	return s->now_ns + rng_between(&s->rng, pause_ns / 3, pause_ns);
 }
 
 bool find_is_linked(const struct session *s, uint32_t server)
@@ -108,37 +60,12 @@ static void ask_left_out(struct session *s)
 	find_tick(s);
 }
 
-/* Puts the servers into a random order, with the connected ones first and the lost master last. */
-static void servers_shuffle(struct session *s, uint32_t order[SESSION_SERVERS_MAX])
-{
-	for (uint32_t i = 0; i < s->server_count; i++) {
-		uint32_t j = (uint32_t)rng_below(&s->rng, i + 1);
-
-		order[i] = order[j];
-		order[j] = i;
-	}
-	for (uint32_t i = 0, front = 0; i < s->server_count; i++) {
-		const uint32_t server = order[i];
-
-		if (s->servers[server].is_connected) {
-			order[i] = order[front];
-			order[front++] = server;
-		}
-	}
-	for (uint32_t i = 0; i + 1 < s->server_count; i++) {
-		if (order[i] == s->link_server) {
-			order[i] = order[i + 1];
-			order[i + 1] = s->link_server;
-		}
-	}
-}
-
 /* Begins a search. The session asks two servers at once, and the others one by one a little
  * later, unless one has answered. In a crowd of sessions it asks one after the other. */
 void find_begin(struct session *s)
 {
 	bool crowd = crowd_is_there(s);
-	uint32_t order[SESSION_SERVERS_MAX], asked = 0;
+	uint32_t order[SESSION_SERVERS_MAX] = {0}, asked = 0;
 	int64_t begin_ns = s->return_at_ns > s->now_ns ? s->return_at_ns : s->now_ns;
 
 	if (s->seeking) {
@@ -181,13 +108,29 @@ void find_end(struct session *s)
 }
 
 /* A standby connection may have died silently. That must show while the lease still has time for a
- * new connection. */
+ * new connection. Halving yields few distinct values, so that sessions can share a question. */
 static int64_t question_hold_ns(const struct session *s, const struct server *v)
 {
-	const int64_t left_ns = s->lease_end_ns - s->now_ns;
+	int64_t hold_ns = SESSION_QUESTION_HOLD_NS;
 
-	return v->is_connected && left_ns > 0 ? time_earlier(SESSION_QUESTION_HOLD_NS, left_ns / 6)
-					      : SESSION_QUESTION_HOLD_NS;
+	while (hold_ns > crowd_bound_ns(s, hold_ns) && server_contact(s, v) == CONTACT_ESTABLISHED)
+		hold_ns /= 2;
+	return hold_ns;
+}
+
+/* Postpones a question that would add a handshake to those in progress. */
+static bool question_postpone(struct session *s, struct server *v)
+{
+	const int64_t at_ns = server_contact(s, v) == CONTACT_NONE ? crowd_dial_at_ns(s) : 0;
+
+	if (s->now_ns >= at_ns)
+		return false;
+	/* The postponed servers are dialled in a random order, with the lost master last. */
+	v->ask_at_ns = time_earlier(at_ns, s->now_ns + DIAL_CHECK_NS) +
+		       (v == &s->servers[s->link_server]
+				? ASK_NEXT_NS
+				: rng_between(&s->rng, 0, ASK_NEXT_NS / 2));
+	return true;
 }
 
 void find_tick(struct session *s)
@@ -201,8 +144,9 @@ void find_tick(struct session *s)
 		struct server *v = &s->servers[i];
 		struct session_action *a;
 
-		if (v->question != 0 || s->now_ns < v->ask_at_ns)
+		if (v->question != 0 || s->now_ns < v->ask_at_ns || question_postpone(s, v))
 			continue;
+		crowd_note_use(s, v);
 		v->question = ++s->last_id;
 		v->ask_at_ns = TIME_NEVER;
 		a = action_add(s, SESSION_ASK);
@@ -214,7 +158,7 @@ void find_tick(struct session *s)
 		a->request.find_master.lost = s->epoch;
 		/* When connecting is given up, the client must know which servers answered. */
 		a->request.find_master.wait_ns = question_hold_ns(s, v);
-		v->asked_by_standby = v->is_connected;
+		a->redials = server_needs_redial(s, v);
 		if (s->state == SESSION_CONNECTING &&
 		    s->connect_until_ns - s->now_ns < 2 * SESSION_QUESTION_HOLD_NS)
 			a->request.find_master.wait_ns = s->connect_until_ns > s->now_ns
@@ -268,10 +212,15 @@ static void ask_another(struct session *s)
 static void master_named(struct session *s, struct server *teller, uint32_t master,
 			 const struct reply *r)
 {
-	if (find_is_linked(s, master)) {
+	/* The master has answered at another address than the one that the link cannot reach. */
+	const bool is_detour = s->link_state == LINK_ATTACHING && teller == &s->servers[master] &&
+			       master != s->link_server &&
+			       server_contact(s, &s->servers[s->link_server]) == CONTACT_NONE;
+
+	if (find_is_linked(s, master) && !is_detour) {
 		/* The replicas still name the silent master: it is probably slow, not gone. */
-		int64_t pause_ns = doubled_ns(AGAIN_NS, s->named_again++) +
-				   crowd_queue_ns(s, s->now_ns);
+		int64_t pause_ns = crowd_bound_ns(s, doubled_ns(AGAIN_NS, s->named_again++) +
+							     crowd_queue_ns(s, s->now_ns));
 
 		teller->ask_at_ns = s->now_ns + rng_between(&s->rng, pause_ns / 2, pause_ns);
 		return;
@@ -287,27 +236,6 @@ static void master_named(struct session *s, struct server *teller, uint32_t mast
 	}
 	if (survey_passed(s, teller, master, r))
 		link_open(s, master);
-}
-
-static bool is_socket(const struct server *v)
-{
-	return address_unix_path(bytes_of_text(v->address)) != NULL;
-}
-
-/* Whether the cell knows the client by the same name at this server as at the others. A client
- * that names sockets alone is known by its user ID, and any other by its certificate, whichever
- * replica is master. */
-static bool is_one_name(const struct session *s, const struct server *v)
-{
-	if (!s->config.certified || !is_socket(v))
-		return true;
-	if (s->id.n != 0)
-		return s->by_socket;
-	for (uint32_t i = 0; i < s->given_count; i++) {
-		if (!is_socket(&s->servers[i]))
-			return false;
-	}
-	return true;
 }
 
 void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool answered,
@@ -328,6 +256,7 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 		return;
 	v->question = 0;
 	v->tried = true;
+	v->referral = NULL;
 	v->named_ns = now_ns;
 	trial_note(&s->trials.of[v - s->servers], now_ns, answered, r->error);
 	other = answered && cell_is_other(s, v, r);
@@ -354,8 +283,9 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 			return;
 		}
 		v->ask_at_ns = retry_ns(s, v);
-		if (!answered && v->asked_by_standby && r->error == ERROR_DEADLINE_EXCEEDED)
-			v->ask_at_ns = now_ns; /* over a new connection */
+		if (!answered && r->error == ERROR_DEADLINE_EXCEEDED &&
+		    server_contact(s, v) == CONTACT_ESTABLISHED)
+			v->ask_at_ns = now_ns; /* its connection has recovered, or was replaced */
 		else if (!answered || other || !crowd_is_there(s))
 			ask_another(s);
 		find_tick(s);
@@ -372,8 +302,12 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 	 * reachable from here. */
 	if (r->find_master.self) {
 		v->replica = master;
-		if (is_one_name(s, v))
+		if (server_keeps_name(s, v))
 			master = (uint32_t)(v - s->servers);
+	} else {
+		v->referral = &s->servers[master];
+		if (v->replica == master) /* A balancer leads to another replica now. */
+			v->replica = (uint32_t)(v - s->servers);
 	}
 	master_named(s, v, master, r);
 }
@@ -386,12 +320,6 @@ void find_hint(struct session *s, struct bytes address)
 	if (s->link_state == LINK_NONE && s->seeking && server_learn(s, address, &master) &&
 	    s->now_ns >= s->servers[master].avoid_until_ns)
 		link_open(s, master);
-}
-
-const char *session_server(const struct session *s, uint32_t server)
-{
-	CHECK(server < s->server_count);
-	return s->servers[server].address;
 }
 
 void session_lacks(struct session *s, uint64_t id, enum shortage shortage)

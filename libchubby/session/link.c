@@ -74,6 +74,8 @@ static void link_begin(struct session *s, uint32_t server)
 	s->link_state = LINK_ATTACHING;
 	s->link_began_ns = s->link_moved_ns = s->now_ns;
 	s->quickest_ns = TIME_NEVER;
+	s->race_again_ns = 0;
+	crowd_note_use(s, &s->servers[server]);
 	a = action_add(s, SESSION_CONNECT);
 	a->server = server;
 	a->link = s->link;
@@ -88,12 +90,28 @@ void link_open(struct session *s, uint32_t server)
 }
 
 /* A search for the master goes on, since other servers may know of another one. */
-void link_renew(struct session *s)
+void session_link_replaced(struct session *s, int64_t now_ns, uint64_t link)
 {
-	uint32_t server = s->link_server;
-
+	session_tick(s, now_ns);
+	if (s->link_state == LINK_NONE || s->link != link)
+		return;
 	link_drop(s);
-	link_begin(s, server);
+	link_begin(s, s->link_server);
+	/* If the attach is late on a connection that has just worked, the server is slow. */
+	s->race_again_ns = TIME_NEVER;
+}
+
+/* CreateSession waits for the disks, so its silence says nothing about the connection. */
+int64_t link_race_at(const struct session *s)
+{
+	return s->id.n != 0 ? time_later(link_silent_at(s), s->race_again_ns) : TIME_NEVER;
+}
+
+void link_race(struct session *s)
+{
+	action_add(s, SESSION_RACE)->link = s->link;
+	s->race_again_ns = s->now_ns +
+			   crowd_bound_ns(s, SESSION_SILENT_NS + crowd_queue_ns(s, s->now_ns));
 }
 
 void link_timed(struct session *s, int64_t sent_ns)
@@ -224,10 +242,13 @@ static void link_live(struct session *s)
 	s->attach_id = 0;
 	s->slow_attaches = 0;
 	s->named_again = 0;
+	s->race_again_ns = s->dialled_ns = 0;
 	s->vouched_ns = 0;
 	s->trials.master_trouble[0] = '\0';
-	for (uint32_t i = 0; i < s->server_count; i++)
+	for (uint32_t i = 0; i < s->server_count; i++) {
 		s->trials.of[i].shortage = SHORTAGE_NONE;
+		s->servers[i].referral = NULL;
+	}
 	s->cells_trouble[0] = '\0';
 	s->unauthenticated = false;
 	s->refusal[0] = '\0';

@@ -17,11 +17,26 @@ bool find_is_stuck(const struct session *s);
 /* Takes the answer "not master", with the address of the master if the replica knows it. The
  * link has failed for that reason. */
 void find_hint(struct session *s, struct bytes address);
+
+/* ---- servers.c ---- */
 /* Finds the index of an address, and adds it if it is new; false if there is no room. An address
  * that was learnt, and that no server names any more, makes room. */
 bool server_learn(struct session *s, struct bytes address, uint32_t *ret_server);
+enum contact server_contact(const struct session *s, const struct server *v);
+/* Whether the server names a master that accepts no connection from this client. */
+bool server_is_dead_end(const struct session *s, const struct server *v);
+bool server_needs_redial(const struct session *s, const struct server *v);
+bool server_keeps_name(const struct session *s, const struct server *v);
+uint32_t servers_member_count(const struct session *s);
+void servers_shuffle(struct session *s, uint32_t order[SESSION_SERVERS_MAX]);
 
 /* ---- crowd.c ---- */
+/* Limits a pause to a fraction of the remaining lease. */
+int64_t crowd_bound_ns(const struct session *s, int64_t pause_ns);
+/* Returns the earliest time at which a question may open another connection. */
+int64_t crowd_dial_at_ns(const struct session *s);
+/* Call this before each question or link to the server. */
+void crowd_note_use(struct session *s, const struct server *v);
 /* Whether the master told that thousands of clients must spread their return. */
 bool crowd_is_there(const struct session *s);
 /* The additional time that an answer may take, since other clients are served first. */

@@ -370,7 +370,7 @@ static int64_t silence_at_ns(const struct session *s)
 	if (s->end_call_id != 0 && s->probe.confirmed && s->probe.sent_ns > s->end_sent_ns)
 		return TIME_NEVER; /* the probes test the link */
 	if (s->keepalive_immediate)
-		return link_silent_at(s);
+		return link_race_at(s);
 	return time_earlier(keepalive_overdue_ns(s), doubt_at_ns(s));
 }
 
@@ -383,16 +383,15 @@ static bool call_is_overdue(const struct session *s)
 
 /*
  * Checks a silent link. If a KeepAlive or a call is late, the client asks a question on the link,
- * which a master answers at once, whatever its disk does. Without that answer it makes a new link.
- * It does so only for a link on which the master has answered before, so that it does not connect
- * again and again to a master that stands still.
+ * which a master answers at once, whatever its disk does. Without that answer, a new connection
+ * races the old one.
  */
 static void silence_tick(struct session *s)
 {
 	if (s->now_ns < silence_at_ns(s))
 		return;
 	if (s->keepalive_immediate)
-		link_renew(s);
+		link_race(s);
 	else
 		keepalive_send(s, true);
 }
@@ -432,6 +431,8 @@ static void suspect_tick(struct session *s)
 		find_end(s);
 	if (s->link_state == LINK_LIVE)
 		silence_tick(s);
+	else if (s->now_ns >= link_race_at(s))
+		link_race(s);
 	if (s->now_ns >= suspect_at_ns(s))
 		find_begin(s);
 }
@@ -475,7 +476,7 @@ int64_t session_next_tick(const struct session *s)
 	if (s->state == SESSION_EXPIRED || s->state == SESSION_CLOSED)
 		return at_ns;
 	if (s->link_state == LINK_ATTACHING)
-		at_ns = time_earlier(at_ns, attach_late_at(s));
+		at_ns = time_earlier(at_ns, time_earlier(attach_late_at(s), link_race_at(s)));
 	if (s->link_state == LINK_LIVE)
 		at_ns = time_earlier(at_ns, silence_at_ns(s));
 	at_ns = time_earlier(at_ns, time_earlier(probe_next_tick(s), standby_next_tick(s)));

@@ -25,7 +25,7 @@
  *   survey    questions to the application's other servers, before a session begins: whether all
  *             are of one cell
  *   link      one Session stream to the server that is believed to be master; at most one. A
- *             connection may fall silent although its server serves others: then it is made anew
+ *             connection may fall silent although its server serves others: then a new one races it
  *   standby   an idle connection to another replica, which makes a failover cheap (standby.c)
  *   attach    the first envelope of a link: CreateSession, or an immediate KeepAlive; until it is
  *             answered nothing else is sent
@@ -47,6 +47,7 @@
 #ifndef CHUBBY_SESSION_H
 #define CHUBBY_SESSION_H
 
+#include "wire/reconnect.h"
 #include "wire/trials.h"
 
 #define SESSION_SERVERS_MAX TRIALS_SERVERS_MAX
@@ -64,9 +65,8 @@
 
 /* Time without an answer to a call after which the session asks other replicas for the master. */
 #define SESSION_SUSPECT_NS (200 * NS_PER_MS)
-/* Time without an answer to a question that a master answers at once. After it the session makes
- * a new link: something between the two has forgotten the connection, or the master stands
- * still. */
+/* Time without an answer to a question that a master answers at once. After it a new connection
+ * races that of the link, which something between the two may have forgotten. */
 #define SESSION_SILENT_NS (400 * NS_PER_MS)
 /* Longest wait for the answer to the first envelope of a link: since bytes last moved, and in
  * all. */
@@ -133,6 +133,9 @@ enum session_action_kind {
 	/* Keep a connection to `server` until `until_ns`, and open it with `request` if there is
 	 * none. Nothing is reported back, and a driver may ignore this. */
 	SESSION_STANDBY,
+	/* Open a second connection beside that of the silent `link`. If the server answers on it
+	 * first, call session_link_replaced(). The action is repeated while the silence lasts. */
+	SESSION_RACE,
 };
 
 /* An action for the driver. Everything borrowed is valid until session_actions_done(). */
@@ -142,7 +145,8 @@ struct session_action {
 	uint32_t place; /* ASK: 0, or the n-th address of the server's name: see session_places() */
 	uint64_t question;
 	uint64_t link;
-	bool silent; /* DISCONNECT: the next link needs another connection */
+	bool silent;  /* DISCONNECT: the link's connection may be dead */
+	bool redials; /* ASK: use a new connection, which may lead to another replica */
 	uint64_t call_id;
 	struct request request;
 	void *context;
@@ -259,13 +263,13 @@ void session_link_lost(struct session *s, int64_t now_ns, uint64_t link, const s
  * so does the question behind it. */
 bool session_doubts_link(const struct session *s, int64_t now_ns, uint64_t *ret_link);
 void session_link_moved(struct session *s, uint64_t link, int64_t at_ns);
-/* Returns the number of servers to which the session may have standby connections. The driver tells
- * which of them are connected, after a STANDBY and before it reports the end of a link. The search
- * for the master begins with those. */
-uint32_t session_standby_servers(const struct session *s);
-void session_server_connected(struct session *s, uint32_t server, bool is_connected);
-/* Whether the cell has so many clients that a slow handshake probably waits in a queue. */
-bool session_is_in_crowd(const struct session *s);
+/* A new connection to the same server has won the race. The session continues on a new link. */
+void session_link_replaced(struct session *s, int64_t now_ns, uint64_t link);
+/* Lets the session query the driver's connections. Without this, it assumes that there are none. */
+void session_observe(struct session *s,
+		     enum contact (*contact)(const void *context, const char *address),
+		     const void *context);
+struct reconnect_pace session_pace(const struct session *s);
 void session_tick(struct session *s, int64_t now_ns);
 /* The time at which session_tick() must be called; TIME_NEVER: not at all. */
 int64_t session_next_tick(const struct session *s);

@@ -3,6 +3,7 @@
  *
  *   session.c    its states, and time
  *   find.c       finds the master
+ *   servers.c    ... among the known addresses
  *   crowd.c      ... while thousands of clients do the same
  *   cell.c       ... and its cell
  *   standby.c    ... without a handshake
@@ -152,9 +153,9 @@ struct server {
 	bool own;               /* the server belongs, or belonged, to the session's cell */
 	bool member;            /* the last answer of that cell named it */
 	bool foreign;           /* in this search it said that it belongs to another cell */
-	bool is_connected;      /* see session_server_connected() */
-	bool asked_by_standby;  /* it was connected when the question was asked */
-	uint32_t places;        /* addresses of its name; 0: not known */
+	/* The other server that it has named as the master since the last live link, or NULL. */
+	const struct server *referral;
+	uint32_t places; /* addresses of its name; 0: not known */
 };
 
 struct session_cache {
@@ -184,7 +185,6 @@ struct standby {
 	int64_t pause_ns; /* before the first visit after an interruption */
 	uint32_t next;
 	bool has_held; /* since the last visit */
-	bool has_begun;
 };
 
 struct session {
@@ -222,6 +222,9 @@ struct session {
 	struct trials trials;
 	uint32_t server_count;
 	uint32_t given_count; /* the application named the first of them, the cell all others */
+	enum contact (*contact)(const void *context, const char *address); /* may be NULL */
+	const void *contact_context;
+	int64_t dialled_ns; /* when a question or a link last needed a new connection */
 	bool seeking;
 	uint32_t named_again; /* since a master answered: how often the silent one was named */
 	int64_t deposed_ns;   /* when a replica last said that it is no master */
@@ -241,6 +244,7 @@ struct session {
 	bool by_socket; /* the session was made over a UNIX socket */
 	int64_t link_began_ns;
 	int64_t link_moved_ns;  /* the time at which bytes last moved on the link */
+	int64_t race_again_ns;  /* the earliest time of the next SESSION_RACE */
 	uint32_t slow_attaches; /* in a row: the server sent something, but late */
 	int64_t quickest_ns;    /* the fastest answer on this link; TIME_NEVER: there was none */
 	struct link_probe probe;
@@ -304,8 +308,9 @@ void session_end_send(struct session *s);
 
 /* ---- link.c ---- */
 void link_open(struct session *s, uint32_t server);
-/* Connects to the same server again, since the link fell silent. */
-void link_renew(struct session *s);
+/* Returns when link_race() is due, since the link is silent. */
+int64_t link_race_at(const struct session *s);
+void link_race(struct session *s);
 /* Takes the epoch that an answer on the link names. */
 void link_epoch_told(struct session *s, struct epoch epoch);
 /* Forgets the link, and queues what was sent on it again. The caller then looks for the master. */

@@ -77,7 +77,6 @@ void standby_tick(struct session *s)
 	} else if (b->at_ns == 0) {
 		b->next = (uint32_t)rng_below(&s->rng, s->server_count);
 		standby_schedule(s, STANDBY_AFTER_NS + b->pause_ns);
-		b->has_begun = true;
 		b->pause_ns = s->return_within_ns;
 	} else if (s->now_ns >= b->at_ns) {
 		b->pause_ns = s->return_within_ns;
@@ -90,15 +89,4 @@ void standby_tick(struct session *s)
 int64_t standby_next_tick(const struct session *s)
 {
 	return s->standby.at_ns != 0 && standby_is_useful(s) ? s->standby.at_ns : TIME_NEVER;
-}
-
-uint32_t session_standby_servers(const struct session *s)
-{
-	return s->standby.has_begun ? s->server_count : 0;
-}
-
-void session_server_connected(struct session *s, uint32_t server, bool is_connected)
-{
-	CHECK(server < s->server_count);
-	s->servers[server].is_connected = is_connected;
 }

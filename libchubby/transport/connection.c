@@ -21,6 +21,7 @@
 #include <utlist.h>
 
 #include "base/clock.h"
+#include "base/os/tcp.h"
 
 /* Most sessions on one connection; further ones get another. Servers take a few more on one
  * stream. */
@@ -36,6 +37,8 @@
 /* Most connections to one address that wait for the first word. A load balancer may have chosen
  * a server that stands still, and may choose another one the second time. */
 #define GREETINGS_MAX 2u
+/* This exceeds the longest lease, so that the kernel does not discard a connection before. */
+#define UNACKNOWLEDGED_MS 120000
 #define KEPT_BYTES ((size_t)4 << 10)
 
 /* ---- life ----------------------------------------------------------------------------------- */
@@ -57,6 +60,7 @@ void connection_free(struct connection *c)
 	struct transport *t = c->transport;
 
 	CHECK(c->mux == NULL && c->questions == NULL);
+	race_leave(c);
 	dial_over(c);
 	timers_cancel(&t->timers, &c->timer);
 	source_remove(t, &c->source, false);
@@ -72,13 +76,14 @@ void connection_free(struct connection *c)
 	free(c);
 }
 
-static void fail(struct connection *c, const char *trouble)
+void connection_fail(struct connection *c, const char *trouble)
 {
 	struct transport *t = c->transport;
 
 	if (c->failed)
 		return;
 	c->failed = true;
+	race_leave(c);
 	snprintf(c->trouble, sizeof(c->trouble), "%s", trouble);
 	dial_over(c);
 	source_remove(t, &c->source, false);
@@ -97,12 +102,21 @@ static bool awaits_greeting(const struct connection *c)
 	return c->tls != NULL ? !c->greeted : c->heard_ns == 0;
 }
 
-void connection_doubt(struct connection *c)
+enum contact connection_contact(const struct connection *c)
+{
+	if (c->failed || c->dial != NULL)
+		return CONTACT_NONE;
+	return awaits_greeting(c) ? CONTACT_HANDSHAKE : CONTACT_ESTABLISHED;
+}
+
+void connection_doubt(struct connection *c, const struct transport_user *u)
 {
 	bool greets = awaits_greeting(c);
 	int64_t since_ns = c->heard_ns != 0 ? c->heard_ns : c->connected_ns;
 
-	if (!greets || clock_now_ns() - since_ns >= GREETING_NS)
+	if (!greets && u->pace.lease_end_ns != 0)
+		c->is_silent = true;
+	else if (!greets || clock_now_ns() - since_ns >= GREETING_NS)
 		c->retired = true;
 	else
 		c->doubted = true;
@@ -127,6 +141,8 @@ void connection_settle(struct connection *c)
 
 	if (c->failed || !idle || c->dial != NULL)
 		return; /* its timer or its calls decide */
+	if (c->challenger != NULL && c->challenger->dial != NULL)
+		connection_free(c->challenger);
 	if (c->retired || !http2_takes_calls(c->http2)) {
 		connection_free(c);
 		return;
@@ -143,8 +159,7 @@ void connection_tick(struct connection *c, int64_t now_ns)
 		connection_free(c);
 }
 
-static struct connection *connection_new(struct transport_user *u, const char *address,
-					 uint32_t place)
+struct connection *connection_new(struct transport_user *u, const char *address, uint32_t place)
 {
 	struct transport *t = u->transport;
 	struct connection *c = mem_zalloc(sizeof(*c));
@@ -155,6 +170,8 @@ static struct connection *connection_new(struct transport_user *u, const char *a
 	c->list = u->own_connection ? &u->connections : &t->connections;
 	c->address = mem_strdup(address);
 	c->place = place;
+	c->pace = u->pace;
+	c->created_ns = now_ns;
 	c->tls_directory = u->tls != NULL && !is_unix ? mem_strdup(u->tls) : NULL;
 	c->http2 = http2_new(is_unix ? "localhost" : address,
 			     c->tls_directory != NULL ? "https" : "http");
@@ -169,11 +186,12 @@ static struct connection *connection_new(struct transport_user *u, const char *a
 }
 
 /* Whether the connection leads to this address for this user. Users with different certificates
- * share no connection. */
+ * share no connection. A retired connection and a challenger lead nowhere. */
 static bool leads_to(const struct connection *c, const struct transport_user *u,
 		     const char *address, uint32_t place)
 {
-	if (strcmp(c->address, address) != 0 || c->place != place)
+	if (c->retired || c->incumbent != NULL || strcmp(c->address, address) != 0 ||
+	    c->place != place)
 		return false;
 	if (c->tls_directory == NULL || u->tls == NULL)
 		return c->tls_directory == u->tls ||
@@ -195,27 +213,49 @@ struct connection *connection_to(struct transport_user *u, const char *address, 
 		bool takes = c->failed ? !c->served && now_ns < c->failed_ns + FAILED_NS
 				       : http2_takes_calls(c->http2);
 
-		if (c->retired || !leads_to(c, u, address, place) || !takes ||
+		if (!leads_to(c, u, address, place) || !takes ||
 		    (for_link && connection_links(c) >= LINKS_PER_CONNECTION))
 			continue;
+		c->pace = u->pace;
 		if (!greeting_is_doubted(c))
 			return c;
 		doubted = doubted != NULL ? doubted : c; /* the first one has waited longest */
 		greetings++;
 	}
-	return greetings >= (u->queues ? 1 : GREETINGS_MAX) ? doubted
-							    : connection_new(u, address, place);
+	return greetings >= (u->pace.is_large_cell ? 1 : GREETINGS_MAX)
+		       ? doubted
+		       : connection_new(u, address, place);
 }
 
-bool transport_is_connected(const struct transport_user *u, const char *address)
+enum contact transport_contact(const void *user, const char *address)
 {
+	const struct transport_user *u = user;
 	const struct connection *c = u->own_connection ? u->connections : u->transport->connections;
+	enum contact best = CONTACT_NONE;
 
 	for (; c != NULL; c = c->next) {
-		if (!c->failed && !c->retired && !awaits_greeting(c) && leads_to(c, u, address, 0))
-			return true;
+		if (!c->is_silent && connection_contact(c) > best && leads_to(c, u, address, 0))
+			best = connection_contact(c);
 	}
-	return false;
+	return best;
+}
+
+/* The minimum age keeps the sessions that share a connection from replacing it in turn. */
+void transport_redial(struct transport_user *u, const char *address)
+{
+	struct connection *list = u->own_connection ? u->connections : u->transport->connections;
+	const int64_t now_ns = clock_now_ns();
+	struct connection *c, *next;
+
+	DL_FOREACH_SAFE2(list, c, next, next)
+	{
+		if (c->mux != NULL || c->questions != NULL || c->is_silent ||
+		    now_ns - c->created_ns < FAILED_NS || !leads_to(c, u, address, 0))
+			continue;
+		if (connection_contact(c) == CONTACT_ESTABLISHED ||
+		    race_handshake_is_overdue(c, now_ns))
+			connection_free(c);
+	}
 }
 
 /* ---- dialling ------------------------------------------------------------------------------- */
@@ -234,7 +274,7 @@ void connection_dial_on(struct connection *c, int64_t now_ns)
 		memcpy(trouble, c->dial->trouble, sizeof(trouble));
 		c->cause = c->dial->wants_tls ? ERROR_PERMISSION_DENIED : ERROR_OK;
 		c->shortage = c->dial->wants_tls ? SHORTAGE_NONE : c->dial->shortage;
-		fail(c, trouble);
+		connection_fail(c, trouble);
 		return;
 	case DIAL_CONNECTED:
 		c->places = c->dial->places;
@@ -248,6 +288,7 @@ void connection_dial_on(struct connection *c, int64_t now_ns)
 		tls_send_to(c->tls, &c->unsent);
 	c->timer.kind = TIMER_CONNECTION;
 	c->connected_ns = now_ns;
+	c->is_backoff_capped = tcp_configure(fd, UNACKNOWLEDGED_MS);
 	source_add(t, &c->source, fd, EPOLLIN);
 	connection_due(c);
 	connection_settle(c);
@@ -266,7 +307,7 @@ void connection_due(struct connection *c)
 /* The time at which the server last confirmed bytes. This counts only while there is more to
  * send: a load balancer confirms the last small request itself, and may have no running server
  * behind it. */
-static int64_t server_moved(const struct connection *c)
+int64_t connection_progress_ns(const struct connection *c)
 {
 	struct tcp_info info = {.tcpi_state = 0};
 	socklen_t size = sizeof(info);
@@ -291,7 +332,7 @@ static int64_t server_moved(const struct connection *c)
  * sending and with reading. The server is not silent then. */
 int64_t connection_moved(const struct connection *c)
 {
-	int64_t now_ns = clock_now_ns(), at_ns = server_moved(c);
+	int64_t now_ns = clock_now_ns(), at_ns = connection_progress_ns(c);
 	int64_t asked_ns = c->dial != NULL ? dial_began(c->dial) : c->sent_ns;
 
 	if (asked_ns == 0 || at_ns > c->transport->looked_ns)
@@ -334,7 +375,7 @@ static bool connection_write(struct connection *c)
 			char trouble[TROUBLE_BYTES];
 
 			socket_trouble(errno, trouble);
-			fail(c, trouble);
+			connection_fail(c, trouble);
 			return false;
 		}
 	}
@@ -375,7 +416,7 @@ static bool gather_encrypted(struct connection *c)
 	if (plain->capacity > KEPT_BYTES)
 		buffer_release(plain);
 	if (!sent)
-		fail(c, "TLS with it failed");
+		connection_fail(c, "TLS with it failed");
 	return more;
 }
 
@@ -389,7 +430,7 @@ static void connection_send(struct connection *c)
 		more = c->tls != NULL ? gather_encrypted(c) : gather(c, &c->unsent);
 	} while (!c->failed && connection_write(c) && more);
 	if (!c->failed && http2_is_over(c->http2))
-		fail(c, "it closed the connection");
+		connection_fail(c, "it closed the connection");
 }
 
 void connections_flush(struct transport *t)
@@ -476,10 +517,12 @@ static void connection_read(struct connection *c)
 	} else {
 		socket_trouble(errno, text);
 	}
-	if (trouble != NULL)
-		fail(c, trouble);
-	else if (c->mux == NULL && c->questions == NULL)
-		connection_settle(c);
+	if (trouble != NULL) {
+		connection_fail(c, trouble);
+		return;
+	}
+	race_heard(c);
+	connection_settle(c);
 }
 
 void connection_event(struct connection *c, uint32_t events)

@@ -14,7 +14,6 @@
 
 #include <errno.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,6 +73,7 @@ struct dial *dial_new(struct connection *c, int64_t now_ns)
 		d->attempts[i].source = (struct source){SOURCE_ATTEMPT, -1, c};
 	d->tls = path == NULL ? c->tls_directory : NULL;
 	d->greeting = http2_greeting(c->http2);
+	d->connection = c;
 	d->place = c->place;
 	d->patience_s = PATIENCE_FIRST_S;
 	d->next_ns = now_ns + NEXT_ATTEMPT_NS;
@@ -251,6 +251,27 @@ static bool attempt_greet(struct transport *t, struct dial *d, struct attempt *a
 	return a->source.fd >= 0;
 }
 
+/* Whether a connected attempt must wait before its TLS handshake. Meanwhile no other begins. */
+static bool attempt_postpone(struct transport *t, struct dial *d, struct attempt *a, int64_t now_ns)
+{
+	int64_t at_ns;
+
+	if (d->reached_ns == 0)
+		d->reached_ns = now_ns;
+	at_ns = race_handshake_at(d->connection, d->reached_ns);
+	if (now_ns >= at_ns)
+		return false;
+	for (struct attempt *other = d->attempts; other < d->attempts + DIAL_ATTEMPTS_MAX;
+	     other++) {
+		if (other != a && other->source.fd >= 0 && !other->greeted)
+			attempt_fail(t, d, other, "it does not respond");
+	}
+	source_change(t, &a->source, 0);
+	d->next_ns = at_ns;
+	d->end_ns = at_ns + GIVE_UP_NS;
+	return true;
+}
+
 /* Whether the attempt has succeeded. */
 static bool attempt_look(struct transport *t, struct dial *d, struct attempt *a, int64_t now_ns)
 {
@@ -268,6 +289,8 @@ static bool attempt_look(struct transport *t, struct dial *d, struct attempt *a,
 		attempt_fail(t, d, a, text);
 		return false;
 	}
+	if (!a->greeted && d->tls != NULL && attempt_postpone(t, d, a, now_ns))
+		return false;
 	if (!a->greeted && (d->tls != NULL || d->found.count > 1) && !attempt_greet(t, d, a))
 		return false;
 	if (d->found.count == 1)
@@ -303,7 +326,7 @@ static int64_t attempt_counts_at(const struct dial *d, const struct attempt *a)
 static int attempts_look(struct transport *t, struct dial *d, int64_t now_ns, struct tls **ret_tls)
 {
 	struct attempt *taken = NULL;
-	int on = 1, fd;
+	int fd;
 
 	for (uint32_t i = 0; i < DIAL_ATTEMPTS_MAX && taken == NULL; i++) {
 		if (attempt_look(t, d, &d->attempts[i], now_ns))
@@ -316,7 +339,6 @@ static int attempts_look(struct transport *t, struct dial *d, int64_t now_ns, st
 	if (taken == NULL)
 		return -1;
 	fd = taken->source.fd;
-	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 	source_remove(t, &taken->source, true);
 	*ret_tls = taken->tls;
 	d->greeted = taken->greeted;
@@ -332,6 +354,18 @@ static struct attempt *attempt_free(struct dial *d)
 			return &d->attempts[i];
 	}
 	return NULL;
+}
+
+/* A whole fleet has challengers during an outage, so those of a large cell dial only as often as
+ * the lease requires. */
+static int64_t attempt_pause_ns(const struct dial *d, uint32_t round, int64_t now_ns)
+{
+	const struct connection *c = d->connection;
+	const bool is_sparing = c->incumbent != NULL && c->pace.is_large_cell &&
+				d->tried >= d->found.count;
+
+	return reconnect_bound_ns(is_sparing || round > 4 ? GIVE_UP_NS : NEXT_ATTEMPT_NS << round,
+				  c->pace.lease_end_ns, now_ns);
 }
 
 /* Begins further attempts. After an address that refuses the next one is tried at once, and
@@ -350,7 +384,7 @@ static void attempts_go_on(struct transport *t, struct dial *d, int64_t now_ns)
 		if (d->under_way > 0 && now_ns < d->next_ns)
 			return;
 		attempt_begin(t, d, attempt, now_ns);
-		d->next_ns = now_ns + (NEXT_ATTEMPT_NS << round);
+		d->next_ns = now_ns + attempt_pause_ns(d, round, now_ns);
 	}
 }
 

@@ -58,6 +58,7 @@ struct mux {
 	uint64_t last_lane;
 	struct bytes rest; /* the unread part of the received message */
 	bool unfolding, breaking;
+	bool is_replaced;            /* its connection has lost a race */
 	enum shortage shortage;      /* of its connection, when it broke */
 	char trouble[TROUBLE_BYTES]; /* why it broke, if no replica said so */
 	struct mux *previous_unfolding, *next_unfolding, *previous_breaking, *next_breaking;
@@ -135,6 +136,7 @@ static void mux_break(struct transport *t, struct mux *k, const char *trouble)
 		return;
 	snprintf(k->trouble, sizeof(k->trouble), "%s", trouble);
 	k->shortage = c->shortage;
+	k->is_replaced = c->is_replaced;
 	k->breaking = true;
 	DL_APPEND2(t->breaking, k, previous_breaking, next_breaking);
 	if (k->call.status == GRPC_UNAUTHENTICATED)
@@ -256,7 +258,7 @@ static void rests_end(struct transport_user *u)
 
 	DL_FOREACH_SAFE2(u->connections, c, next, next)
 	{
-		if (c->mux == NULL && c->questions == NULL && !u->queues)
+		if (c->mux == NULL && c->questions == NULL && !u->pace.is_large_cell)
 			connection_free(c);
 	}
 }
@@ -275,6 +277,17 @@ void transport_connect(struct transport_user *u, const char *address, uint64_t n
 	DL_APPEND2(u->lanes, l, previous, next);
 	if (c->failed)
 		mux_fail(k);
+	else if (c->is_silent)
+		race_begin(c, u);
+}
+
+void transport_race(struct transport_user *u, uint64_t number)
+{
+	const struct lane *l = lane_find(u, number);
+	struct connection *c = l != NULL ? l->mux->connection : NULL;
+
+	if (c != NULL && connection_contact(c) == CONTACT_ESTABLISHED)
+		race_begin(c, u);
 }
 
 static void lane_end(struct lane *l)
@@ -297,7 +310,7 @@ void transport_disconnect(struct transport_user *u, uint64_t number, bool silent
 	if (l == NULL)
 		return;
 	if (silent && l->mux->connection != NULL)
-		connection_doubt(l->mux->connection);
+		connection_doubt(l->mux->connection, u);
 	lane_end(l);
 }
 
@@ -358,6 +371,7 @@ static void break_next(struct mux *k, struct transport_event *ret)
 
 	report_lost(l, ret);
 	ret->shortage = k->shortage;
+	ret->is_replaced = k->is_replaced;
 	if (k->call.details.size == 0 ||
 	    wire_decode_status(buffer_view(&k->call.details), &ret->arena, &ret->reply) != ERROR_OK)
 		report_trouble(k->trouble, ret);

@@ -40,10 +40,8 @@ static void question_news(struct http2_call *c)
 
 	if (!c->over)
 		return;
-	if (q->connection != NULL && c->status == 0) {
+	if (q->connection != NULL && c->status == 0)
 		q->connection->served = true;
-		standby_note_answer(q->connection);
-	}
 	question_over(q);
 }
 
@@ -79,12 +77,13 @@ void question_fail(struct question *q, const struct connection *why)
 }
 
 /* Ends a question whose time is over. If nothing arrived on its connection since, something in
- * between may have forgotten the connection. */
+ * between may have forgotten the connection. While the lease lasts, the question then awaits the
+ * outcome of a race: repeated questions would all arrive together after an outage. */
 void question_tick(struct question *q)
 {
 	struct connection *c = q->connection;
 	bool connected = c->source.fd >= 0;
-	int64_t late_ns = clock_now_ns() - c->transport->looked_ns;
+	int64_t now_ns = clock_now_ns(), late_ns = now_ns - c->transport->looked_ns;
 	int64_t since_ns = connected ? c->connected_ns : dial_began(c->dial);
 
 	/* The server had less time than that, since it is far away, or this process was late. */
@@ -92,9 +91,13 @@ void question_tick(struct question *q)
 		timers_set(&c->transport->timers, &q->timer, since_ns + q->timeout_ns + late_ns);
 		return;
 	}
-	if (connected && c->heard_ns < q->asked_ns) {
-		standby_was_silent(c, q->asked_ns);
-		connection_doubt(c);
+	if (connected && c->heard_ns < q->asked_ns)
+		connection_doubt(c, q->user);
+	if (c->is_silent && !c->retired && now_ns < q->lease_end_ns) {
+		race_begin(c, q->user);
+		timers_set(&c->transport->timers, &q->timer,
+			   now_ns + reconnect_bound_ns(q->timeout_ns, q->lease_end_ns, now_ns));
+		return;
 	}
 	q->cause = connected && c->heard_ns != 0 ? ERROR_DEADLINE_EXCEEDED : ERROR_OK;
 	snprintf(q->trouble, sizeof(q->trouble), "%s",
@@ -125,6 +128,8 @@ void question_send(struct question *q, struct connection *c, struct buffer *mess
 	q->timeout_ns = timeout_ns;
 	DL_APPEND2(c->questions, q, previous, next);
 	timers_set(&c->transport->timers, &q->timer, q->asked_ns + timeout_ns);
+	if (c->is_silent)
+		race_begin(c, q->user);
 	connection_due(c);
 }
 
@@ -146,6 +151,7 @@ bool transport_ask(struct transport_user *u, const char *address, uint32_t place
 	q->number = number;
 	q->kind = r->kind;
 	q->asked_ns = clock_now_ns();
+	q->lease_end_ns = u->pace.lease_end_ns;
 	q->timer = (struct timer){.kind = TIMER_QUESTION, .owner = q};
 	DL_APPEND2(u->questions, q, previous_of_user, next_of_user);
 	c = connection_to(u, address, place, false);

@@ -152,9 +152,9 @@ void transport_user_secure(struct transport_user *u, const char *directory)
 	u->tls = directory != NULL ? mem_strdup(directory) : NULL;
 }
 
-void transport_user_queues(struct transport_user *u, bool queues)
+void transport_user_pace(struct transport_user *u, struct reconnect_pace pace)
 {
-	u->queues = queues;
+	u->pace = pace;
 }
 
 void transport_user_end(struct transport_user *u)

@@ -15,8 +15,8 @@
  * are lanes (wire/lanes.h). What they send before transport_next() has to wait travels in one
  * message. A user may have connections of its own instead.
  *
- * Each connection looks its server's name up again, since addresses change. A connection that was
- * given up as silent takes no new calls or links, but still carries those that it has.
+ * Each connection looks its server's name up again, since addresses change. A silent connection
+ * keeps its calls and links until a new one is answered first (race.c).
  *
  * A disconnected link reports nothing any more. Every question is answered exactly once, unless its
  * user ends before.
@@ -24,6 +24,7 @@
 #ifndef CHUBBY_TRANSPORT_TRANSPORT_H
 #define CHUBBY_TRANSPORT_TRANSPORT_H
 
+#include "wire/reconnect.h"
 #include "wire/trials.h"
 
 /* Largest decoded message. */
@@ -51,6 +52,7 @@ struct transport_event {
 	 * if it hung up on plain text, as a server does that wants TLS; RESOURCE_EXHAUSTED if there
 	 * is a shortage; or DEADLINE_EXCEEDED if it has sent something, but no answer in time. */
 	bool answered;
+	bool is_replaced;       /* the link was lost because a new connection has won a race */
 	enum shortage shortage; /* why the question or the link has failed on this side */
 	uint32_t places;        /* number of addresses that the server's name has; 0: not known */
 	uint64_t link;
@@ -111,14 +113,18 @@ MUST_USE bool transport_ask(struct transport_user *u, const char *address, uint3
  * tested with `r`, whose answer is reported as that of question 0. */
 void transport_standby(struct transport_user *u, const char *address, const struct request *r,
 		       int64_t until_ns);
-/* Whether a call to that server would need no new connection. */
-bool transport_is_connected(const struct transport_user *u, const char *address);
-/* Tells whether the user's servers have so many clients that a late handshake probably waits in a
- * queue. A second connection would then only lengthen that queue. */
-void transport_user_queues(struct transport_user *u, bool queues);
+/* Returns the state of the connection that a call of `user`, a struct transport_user, would use. */
+enum contact transport_contact(const void *user, const char *address);
+/* Applies to the user's later questions and links. While its lease lasts, a question on a silent
+ * connection outlasts its timeout. */
+void transport_user_pace(struct transport_user *u, struct reconnect_pace pace);
+/* Makes the next call to that address use a new connection, unless the present one is in use. */
+void transport_redial(struct transport_user *u, const char *address);
+/* Races the connection of a silent link against a new one. Repeat this while the silence lasts. */
+void transport_race(struct transport_user *u, uint64_t number);
 void transport_connect(struct transport_user *u, const char *address, uint64_t number);
 /* Ends a link. `silent`: the server did not answer on it in time. Something in between may have
- * forgotten its connection, so that the next link gets another one. */
+ * forgotten its connection, so the next call on that connection starts a race. */
 void transport_disconnect(struct transport_user *u, uint64_t number, bool silent);
 /* The time at which bytes last moved on the link's connection, on the clock of clock_now_ns():
  * bytes that arrived, or that the other side confirmed while more was to be sent. Time in which

@@ -4,6 +4,7 @@
  *   transport.c          the queue of events: epoll, posts, timers; users
  *   dial.c               connects to an address
  *   connection.c         connections to servers: their sockets, what is sent and received
+ *   race.c               replaces a silent connection, if a new one is answered first
  *   http2.c              the gRPC calls on a connection, by nghttp2
  *   tls.c                TLS on a connection, by OpenSSL (openssl.c)
  *   credentials.c        the files for TLS: certificate, key, trusted authorities
@@ -83,10 +84,7 @@ struct transport {
 	struct mux *unfolding;          /* its messages are being read */
 	struct mux *breaking;           /* its links are being reported as lost */
 	struct question *answered;      /* to be reported */
-	/* The latest standby connection that gave no answer: its server, and when it was asked. */
-	char silent_address[WIRE_ADDRESS_MAX_BYTES];
-	int64_t silent_since_ns;
-	struct buffer plain; /* bytes to encrypt; empty between two uses */
+	struct buffer plain;            /* bytes to encrypt; empty between two uses */
 	uint8_t received[RECEIVE_BYTES];
 };
 
@@ -94,7 +92,7 @@ struct transport_user {
 	struct transport *transport;
 	void *owner;
 	bool own_connection;
-	bool queues;                    /* see transport_user_queues() */
+	struct reconnect_pace pace;
 	char *tls;                      /* owned: the directory of its files; NULL: none */
 	struct connection *connections; /* owned: its own connections */
 	struct question *questions;     /* owned: not reported yet */
@@ -128,6 +126,7 @@ struct dial {
 	const char *tls;       /* borrowed from the connection; NULL: none */
 	struct bytes greeting; /* borrowed as well: the first bytes to send without TLS */
 	bool greeted;          /* these were sent on the connected socket */
+	const struct connection *connection;
 	struct address address;
 	struct lookup *lookup; /* owned; NULL: none is under way */
 	int patience_s;
@@ -135,6 +134,7 @@ struct dial {
 	uint32_t place, places; /* number of the wanted address, or 0; count of addresses */
 	uint32_t tried;         /* attempts since `found` is known */
 	int64_t began_ns;       /* see dial_began() */
+	int64_t reached_ns;     /* when TCP first connected; 0: not yet */
 	int64_t all_tried_ns;   /* the time at which the last address was first tried */
 	struct attempt attempts[DIAL_ATTEMPTS_MAX]; /* under way */
 	uint32_t under_way;
@@ -180,8 +180,14 @@ struct connection {
 	struct http2 *http2;      /* owned */
 	struct dial *dial;        /* owned; NULL: connected, or failed */
 	struct source source;
-	bool retired; /* it takes no new calls and links */
-	bool served;  /* a question was answered on it */
+	struct reconnect_pace pace;                /* of its latest user */
+	struct connection *challenger, *incumbent; /* its opponent in a race; at most one is set */
+	int64_t created_ns;
+	bool is_silent;         /* it is established, but has left a call unanswered */
+	bool is_replaced;       /* it has lost a race */
+	bool is_backoff_capped; /* see tcp_configure() */
+	bool retired;           /* it takes no new calls and links */
+	bool served;            /* a question was answered on it */
 	bool failed;
 	int64_t failed_ns;           /* the time at which it failed */
 	char trouble[TROUBLE_BYTES]; /* why it failed */
@@ -213,12 +219,15 @@ struct connection *connection_to(struct transport_user *u, const char *address, 
 int64_t connection_moved(const struct connection *c);
 /* Notes that there is something to send. */
 void connection_due(struct connection *c);
-/* Notes that something on the connection got no answer. It takes no new calls and links, unless
- * the server may still have to finish the handshake. */
-void connection_doubt(struct connection *c);
-/* standby.c: take the outcome of a question on that connection. */
-void standby_was_silent(const struct connection *c, int64_t asked_ns);
-void standby_note_answer(const struct connection *c);
+/* Notes that a call of this user got no answer. The next call starts a race, or gets a new
+ * connection if the user has no session, unless the server may still have to finish the handshake.
+ */
+void connection_doubt(struct connection *c, const struct transport_user *u);
+struct connection *connection_new(struct transport_user *u, const char *address, uint32_t place);
+void connection_fail(struct connection *c, const char *trouble);
+/* Returns how far the connection has got, whether or not it is silent now. */
+enum contact connection_contact(const struct connection *c);
+int64_t connection_progress_ns(const struct connection *c);
 /* Notes that the server refuses this client. If the files have another certificate by now, the
  * next call gets a new connection. */
 void connection_refused(struct connection *c);
@@ -233,6 +242,19 @@ void connection_free(struct connection *c);
 /* Sends on all connections that have something to send. */
 void connections_flush(struct transport *t);
 
+/* ---- race.c ---- */
+
+/* Starts or continues the race of an established connection. */
+void race_begin(struct connection *c, struct transport_user *u);
+/* Notes that bytes have arrived, which may decide a race. */
+void race_heard(struct connection *c);
+/* Call this when a connection ends. */
+void race_leave(struct connection *c);
+/* Returns when a connection that TCP has made at `reached_ns` may begin its TLS handshake. */
+int64_t race_handshake_at(const struct connection *c, int64_t reached_ns);
+/* Whether a handshake has used up its share of the lease. */
+bool race_handshake_is_overdue(const struct connection *c, int64_t now_ns);
+
 /* ---- question.c ---- */
 
 struct question {
@@ -242,6 +264,7 @@ struct question {
 	uint64_t number;
 	enum message_kind kind;
 	int64_t asked_ns, timeout_ns;
+	int64_t lease_end_ns; /* of its user, when it was asked */
 	struct timer timer;
 	bool over;                   /* in transport->answered */
 	char trouble[TROUBLE_BYTES]; /* why there is no answer */

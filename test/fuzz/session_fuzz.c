@@ -68,6 +68,9 @@ static void take_action(struct life *l, const struct session_action *a)
 		CHECK(l->link == 0);
 		l->link = a->link;
 		break;
+	case SESSION_RACE:
+		CHECK(l->link == a->link);
+		break;
 	case SESSION_DISCONNECT:
 		CHECK(l->link == a->link);
 		l->link = 0;
@@ -220,7 +223,10 @@ static void lose_link(struct life *l, struct feed *f)
 	struct reply why = any_reply(l, f, MESSAGE_NONE);
 	uint64_t link = l->link;
 
-	session_link_lost(l->s, l->now, link, why.error == ERROR_OK ? NULL : &why);
+	if (why.error == ERROR_DEADLINE_EXCEEDED)
+		session_link_replaced(l->s, l->now, link);
+	else
+		session_link_lost(l->s, l->now, link, why.error == ERROR_OK ? NULL : &why);
 	/* Nothing is wanted from it any more, and nothing is sent on it. */
 	take(l);
 	CHECK(link == 0 || l->link != link);

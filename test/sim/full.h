@@ -42,7 +42,7 @@ struct sim_packet {
 	uint64_t pipe;
 	uint64_t question; /* of a unary FindMaster; 0: it belongs to the pipe */
 	uint32_t app, life;
-	bool answered; /* of an answer: the replica itself gave it */
+	bool answered; /* of an answer: the replica itself gave it; of a lost pipe: it lost a race */
 	size_t size;
 	uint8_t data[];
 };
@@ -61,6 +61,7 @@ struct sim_pipe {
 	int64_t to_host_at_ns, to_app_at_ns;
 	/* A device in between has dropped it: neither end is told, and nothing arrives. */
 	bool forgotten;
+	bool was_deaf; /* a scenario has discarded an answer */
 	UT_hash_handle hh, hh_end;
 };
 
@@ -71,6 +72,7 @@ struct sim_pipes {
 };
 
 /* Opens the pipe of a link; this life of the app has opened none with that link before. */
+void sim_pipe_race(struct world *w, uint32_t app, uint32_t life, uint64_t link);
 void sim_pipe_open(struct world *w, uint32_t app, uint32_t life, uint64_t link, uint32_t host);
 /* Closes the app's end. `silently`: its host vanished, and the other end is never told. */
 void sim_pipe_close(struct world *w, uint32_t app, uint32_t life, uint64_t link, bool silently);
@@ -205,6 +207,8 @@ struct sim_app {
 	uint32_t life;
 	bool alive, paused, closing;
 	struct sim_clock clock;
+	const struct world *world;
+	uint32_t handshakes;      /* since the fault of a fleet */
 	int64_t cut_off_until_ns; /* nothing from or to it arrives before */
 	struct session *session;  /* owned; NULL between lives */
 	char command[16];

@@ -128,7 +128,7 @@ foreach mutant : sanitized ? [] : ['430', '431', '432', '433', '434', '435', '43
     args: gray + ['--seeds', '1..400', '--replicas', '3', '--clients', '2', '--mutant', mutant])
 endforeach
 
-foreach profile, seeds : {'fleet': '1..2', 'fleet-restart': '1..1', 'starved': '1..8'}
+foreach profile, seeds : {'fleet': '1..2', 'fleet-restart': '1..1', 'fleet-outage': '1..1', 'starved': '1..8'}
   if not sanitized or profile == 'starved'
     test('sim-' + profile, sim_exe, suite: ['sim', 'slow'], timeout: 600,
       args: ['--profile', profile, '--seeds', seeds, '--until', '90s'])

@@ -80,6 +80,7 @@ static void action_take(struct zookeeper *z, const struct session_action *a)
 	case SESSION_ASK:
 	case SESSION_CONNECT:
 	case SESSION_DISCONNECT:
+	case SESSION_RACE:
 	case SESSION_SEND:
 		z->config.carry_out(z->config.context, a);
 		break;

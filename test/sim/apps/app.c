@@ -120,6 +120,8 @@ void sim_app_transport(struct world *w, struct sim_app *a, const struct session_
 		sim_pipe_open(w, a->index, a->life, action->link, server_index(a, action->server));
 	else if (action->kind == SESSION_DISCONNECT)
 		sim_pipe_close(w, a->index, a->life, action->link, false);
+	else if (action->kind == SESSION_RACE)
+		sim_pipe_race(w, a->index, a->life, action->link);
 	else
 		send(w, a, action);
 	if (action->kind == SESSION_SEND)
@@ -130,9 +132,6 @@ static void standby(struct world *w, struct sim_app *a, const struct session_act
 {
 	sim_fleet_standby(w, a, server_index(a, action->server),
 			  action->until_ns - sim_app_now(w, a));
-	for (uint32_t i = 0; i < session_standby_servers(a->session); i++)
-		session_server_connected(a->session, i,
-					 sim_fleet_is_connected(w, a, server_index(a, i)));
 }
 
 /* Carries out the session's actions, and returns its next tick. */
@@ -150,6 +149,7 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 		case SESSION_ASK:
 		case SESSION_CONNECT:
 		case SESSION_DISCONNECT:
+		case SESSION_RACE:
 		case SESSION_SEND:
 			sim_app_transport(w, a, action);
 			break;
@@ -247,7 +247,10 @@ static void app_event(struct world *w, struct sim_app *a, struct sim_event *e)
 		on_message(w, a, p);
 		break;
 	case EVENT_PIPE_LOST:
-		session_link_lost(a->session, sim_app_now(w, a), p->pipe, NULL);
+		if (p->answered)
+			session_link_replaced(a->session, sim_app_now(w, a), p->pipe);
+		else
+			session_link_lost(a->session, sim_app_now(w, a), p->pipe, NULL);
 		sim_app_carry_out(w, a);
 		break;
 	case EVENT_ANSWER:

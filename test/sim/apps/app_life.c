@@ -2,6 +2,7 @@
  * What apps do, and what happens to them: they act now and then, pause, are cut off, vanish, and
  * come back as others.
  */
+#include "fleet/fleet.h"
 #include "apps/cacher.h"
 #include "apps/locker.h"
 #include "apps/reaper.h"
@@ -115,6 +116,8 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 	sim_scenario_config(w, a, &config);
 	a->answered_ns = w->now_ns;
 	a->session = session_new(&config, sim_app_now(w, a));
+	a->world = w;
+	session_observe(a->session, sim_fleet_contact, a);
 	if (a->visitor != NULL || w->scenario != NULL)
 		agree(w, a);
 	if (a->gateway != NULL)

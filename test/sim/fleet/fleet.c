@@ -3,6 +3,9 @@
 /* The holders all start at once, which is not what these runs are about. */
 #define STARTED_NS (8 * NS_PER_S)
 #define FAULT_NS (35 * NS_PER_S)
+#define OUTAGE_NS (7 * NS_PER_S)
+/* A holder needs one for a random replica, and mostly another for the master. */
+#define RESTART_HANDSHAKES_PERCENT 220
 #define STARVED_FROM_NS (10 * NS_PER_S)
 #define STARVED_UNTIL_NS (40 * NS_PER_S)
 #define RECOVERED_NS (85 * NS_PER_S)
@@ -31,12 +34,23 @@ void sim_fleet_start(struct world *w)
 
 /* ---- connections ---------------------------------------------------------------------------- */
 
-bool sim_fleet_is_connected(const struct world *w, const struct sim_app *a, uint32_t host)
+static bool is_connected(const struct world *w, const struct sim_app *a, uint32_t host)
 {
 	const struct sim_connection *c = &a->connections[host];
 
 	return w->hosts[host].state != HOST_DOWN && c->process == w->hosts[host].process &&
 	       w->now_ns < c->until_ns;
+}
+
+enum contact sim_fleet_contact(const void *app, const char *address)
+{
+	const struct sim_app *a = app;
+	const uint32_t host = (uint32_t)(address[1] - '1');
+
+	if (!is_connected(a->world, a, host))
+		return CONTACT_NONE;
+	return a->world->now_ns < a->connections[host].ready_ns ? CONTACT_HANDSHAKE
+								: CONTACT_ESTABLISHED;
 }
 
 int64_t sim_fleet_connected_at(struct world *w, uint32_t app, uint32_t host, int64_t at_ns)
@@ -47,10 +61,12 @@ int64_t sim_fleet_connected_at(struct world *w, uint32_t app, uint32_t host, int
 	if (w->options->profile->handshake_ns == 0 || h->state == HOST_DOWN)
 		return at_ns;
 	c = &w->apps->apps[app].connections[host];
-	if (!sim_fleet_is_connected(w, &w->apps->apps[app], host)) {
+	if (!is_connected(w, &w->apps->apps[app], host)) {
 		h->handshakes_until_ns = time_later(h->handshakes_until_ns, w->now_ns);
 		if (w->now_ns >= STARTED_NS)
 			h->handshakes_until_ns += w->options->profile->handshake_ns;
+		if (w->now_ns >= FAULT_NS && session_is_searching(w->apps->apps[app].session))
+			w->apps->apps[app].handshakes++;
 		*c = (struct sim_connection){h->process, h->handshakes_until_ns, 0};
 	}
 	at_ns = time_later(at_ns, c->ready_ns);
@@ -81,8 +97,10 @@ static void pause_for(struct world *w, struct host *h, int64_t duration_ns)
 
 static void restart(struct world *w, struct host *h)
 {
+	const int64_t down_ns = w->options->profile->fleet == FLEET_OUTAGE ? OUTAGE_NS : NS_PER_S;
+
 	sim_host_crash(h);
-	sim_push(w, &(struct sim_event){.at_ns = w->now_ns + NS_PER_S,
+	sim_push(w, &(struct sim_event){.at_ns = w->now_ns + down_ns,
 					.kind = EVENT_START,
 					.target = h->index,
 					.process = h->process});
@@ -115,7 +133,7 @@ static void fault(struct world *w)
 		else
 			restart(w, h);
 	}
-	if (kind == FLEET_STARVED)
+	if (kind == FLEET_STARVED || kind == FLEET_RESTART)
 		plan(w, STEP_RECOVERED, 0, RECOVERED_NS);
 }
 
@@ -146,12 +164,22 @@ static void check_recovered(struct world *w)
 	}
 }
 
+static void check_handshakes(struct world *w)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < w->apps->count; i++)
+		count += w->apps->apps[i].handshakes;
+	if (count * 100 > w->apps->count * RESTART_HANDSHAKES_PERCENT)
+		sim_fail(w, "%u clients needed %u handshakes to return", w->apps->count, count);
+}
+
 void sim_fleet_news(struct world *w, const struct sim_app *a, enum session_state state)
 {
 	const enum sim_fleet kind = w->options->profile->fleet;
 
 	if (state == SESSION_JEOPARDY && a->visitor != NULL &&
-	    (kind == FLEET_FAILOVER || kind == FLEET_STARVED))
+	    (kind == FLEET_FAILOVER || kind == FLEET_OUTAGE || kind == FLEET_STARVED))
 		sim_fail(w, "a%u: the lease of a healthy holder runs out", a->index);
 }
 
@@ -170,7 +198,10 @@ void sim_fleet_event(struct world *w, const struct sim_event *e)
 		starve(w, &w->hosts[e->target]);
 		break;
 	case STEP_RECOVERED:
-		check_recovered(w);
+		if (w->options->profile->fleet == FLEET_RESTART)
+			check_handshakes(w);
+		else
+			check_recovered(w);
 		break;
 	}
 }

@@ -6,7 +6,8 @@
  * cost the time that world/work.c charges for any request. The checks:
  *
  *   - Until the fault, every holder has three quarters of its lease left at all times.
- *   - FLEET_FAILOVER, FLEET_STARVED: no holder's lease runs out at the client.
+ *   - FLEET_FAILOVER, FLEET_OUTAGE, FLEET_STARVED: no holder's lease runs out at the client.
+ *   - FLEET_RESTART: the holders need few handshakes to return.
  *   - FLEET_STARVED: the master's lease returns to its configured length afterwards.
  *
  * Runs need --until 90s.
@@ -23,6 +24,7 @@ void sim_fleet_news(struct world *w, const struct sim_app *a, enum session_state
 /* Returns when a message that would arrive at `at_ns` does so, after its handshake. */
 int64_t sim_fleet_connected_at(struct world *w, uint32_t app, uint32_t host, int64_t at_ns);
 void sim_fleet_standby(struct world *w, struct sim_app *a, uint32_t host, int64_t for_ns);
-bool sim_fleet_is_connected(const struct world *w, const struct sim_app *a, uint32_t host);
+/* The observer of an app's session: see session_observe(). */
+enum contact sim_fleet_contact(const void *app, const char *address);
 
 #endif

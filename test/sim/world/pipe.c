@@ -144,6 +144,30 @@ static int64_t when_connected(const struct world *w, uint32_t app, int64_t at_ns
 	return at_ns < until_ns ? until_ns : at_ns;
 }
 
+/* A new connection wins if the host answers it, and the fault lies with this pipe alone. */
+void sim_pipe_race(struct world *w, uint32_t app, uint32_t life, uint64_t link)
+{
+	const struct sim_pipe *p = pipe_of(w, app, life, link);
+	struct sim_packet *won;
+	int64_t at_ns;
+
+	if (p == NULL || w->hosts[p->host].state != HOST_UP ||
+	    when_connected(w, app, sim_reached_at(w, p->host, w->now_ns)) > w->now_ns)
+		return;
+	at_ns = w->now_ns + 2 * (sim_net_arrival(w, app, p->host) - w->now_ns);
+	if (!p->forgotten && !p->was_deaf &&
+	    (p->process == 0 || p->process == w->hosts[p->host].process) &&
+	    (w->options->profile->handshake_ns != 0 ||
+	     time_later(p->to_host_at_ns, p->to_app_at_ns) <= at_ns))
+		return;
+	won = packet_new(NULL);
+	*won = (struct sim_packet){.pipe = link, .app = app, .life = life, .answered = true};
+	sim_push(w, &(struct sim_event){.at_ns = at_ns,
+					.kind = EVENT_PIPE_LOST,
+					.target = app,
+					.payload = won});
+}
+
 void sim_pipes_app_cut_off(struct world *w, uint32_t app)
 {
 	struct sim_pipe *p, *next;
@@ -217,8 +241,12 @@ void sim_pipe_to_app(struct world *w, uint64_t pipe, const struct buffer *bytes)
 	struct sim_pipe *p = sim_pipe_find(w, pipe);
 	struct sim_packet *packet;
 
-	if (p == NULL || p->forgotten || sim_scenario_deaf(w, p->end.app))
+	if (p == NULL || p->forgotten)
 		return;
+	if (sim_scenario_deaf(w, p->end.app)) {
+		p->was_deaf = true;
+		return;
+	}
 	packet = packet_new(bytes);
 	packet->pipe = p->end.link;
 	packet->app = p->end.app;

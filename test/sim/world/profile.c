@@ -221,6 +221,11 @@ static const struct sim_profile profiles[] = {
 		.handshake_ns = 9 * NS_PER_MS,
 	},
 	{
+		/* All replicas refuse connections for most of a lease, and handshakes are free. */
+		.name = "fleet-outage",
+		FLEET, .fleet = FLEET_OUTAGE, .visitors = 2000,
+	},
+	{
 		/* The replicas get the processor for a moment, twice a second. */
 		.name = "starved",
 		FLEET, .fleet = FLEET_STARVED, .visitors = 20,

@@ -146,7 +146,8 @@ static bool survivor_intercepts(struct world *w, const struct sim_app *a, struct
 		sim_fail(w, "rollback: a%u has seen a lost change, but its session continues",
 			 a->index);
 	return action->kind != SESSION_ASK && action->kind != SESSION_CONNECT &&
-	       action->kind != SESSION_DISCONNECT && action->kind != SESSION_SEND;
+	       action->kind != SESSION_DISCONNECT && action->kind != SESSION_SEND &&
+	       action->kind != SESSION_RACE;
 }
 
 bool sim_rollback_intercepts(struct world *w, struct sim_app *a,

@@ -432,6 +432,7 @@ static void named_again(void **state)
 	(void)state;
 	begin(&c);
 	l = client_connect(&c);
+	kept_alive(&c, &l, 0, 5 * LEASE, 3); /* A shorter lease would limit the pauses. */
 	call(&c, MESSAGE_GET_STAT, TIME_NEVER, &a);
 	for (int64_t passed = 0; passed < 10 * NS_PER_S; passed += 10 * MS) {
 		at(&c, 10 * MS);

@@ -89,6 +89,7 @@ static void retries_follow_the_size(void **state)
 
 	(void)state;
 	began = lose(&c, 1, NS_PER_S);
+	c.s->lease_end_ns += 4 * LEASE; /* A shorter lease would limit the pauses. */
 	while (c.now - began < 2 * WITHIN) {
 		const struct session_action *a = find(&c, SESSION_ASK);
 
@@ -101,6 +102,49 @@ static void retries_follow_the_size(void **state)
 		look(&c);
 	}
 	assert_in_range(asked, c.s->server_count, 3 * c.s->server_count);
+	end(&c);
+}
+
+static void pauses_end_within_the_lease(void **state)
+{
+	const struct reply refused = {.kind = MESSAGE_FIND_MASTER, .error = ERROR_UNAVAILABLE};
+	struct client c;
+
+	(void)lose(&c, 1, NS_PER_S);
+	while (until_asked(&c) >= 0 && c.now < session_lease_end(c.s) - NS_PER_S) {
+		const struct session_action a = *find(&c, SESSION_ASK);
+
+		session_answer(c.s, c.now, a.question, false, &refused);
+		assert_true(c.s->servers[a.server].ask_at_ns - c.now <=
+			    (session_lease_end(c.s) - c.now) / 4);
+		look(&c);
+	}
+	end(&c);
+}
+
+static enum contact in_handshake_if_asked(const void *context, const char *address)
+{
+	const struct session *s = context;
+
+	return s->servers[address[0] - 'a'].question != 0 ? CONTACT_HANDSHAKE : CONTACT_NONE;
+}
+
+/* A frozen replica costs half of the lease. A second silent one means that the cell is slow. */
+static void one_handshake_at_a_time(void **state)
+{
+	struct client c;
+	int64_t half;
+
+	(void)lose(&c, 1, NS_PER_S);
+	session_observe(c.s, in_handshake_if_asked, c.s);
+	(void)until_asked(&c);
+	half = (session_lease_end(c.s) - c.now) / 2;
+	look(&c);
+	assert_in_range(until_asked(&c), half, half + 200 * MS);
+	assert_int_equal(count_of(&c, SESSION_ASK), 1);
+	assert_string_not_equal(session_server(c.s, find(&c, SESSION_ASK)->server), "c:3");
+	look(&c);
+	assert_true(until_asked(&c) >= 8 * NS_PER_S);
 	end(&c);
 }
 
@@ -169,6 +213,8 @@ int main(void)
 		cmocka_unit_test(spread),
 		cmocka_unit_test(in_time),
 		cmocka_unit_test(retries_follow_the_size),
+		cmocka_unit_test(pauses_end_within_the_lease),
+		cmocka_unit_test(one_handshake_at_a_time),
 		cmocka_unit_test(with_a_call),
 		cmocka_unit_test(a_few),
 		cmocka_unit_test(less_and_less),

@@ -4,13 +4,18 @@
  */
 #include "session_fixture.h"
 
-/* The link of the session to the same server, made anew; it was connected to by `what`. */
+/* The silent link is raced, and is kept until the new connection has won. */
 static struct connected renewed(struct client *c, struct connected old)
 {
-	const struct session_action *gone = find(c, SESSION_DISCONNECT);
-	const struct session_action *new = find(c, SESSION_CONNECT);
+	const struct session_action *gone, *new;
 	struct connected to;
 
+	assert_null(find(c, SESSION_DISCONNECT));
+	assert_int_equal(find(c, SESSION_RACE)->link, old.link);
+	session_link_replaced(c->s, c->now, old.link);
+	look(c);
+	gone = find(c, SESSION_DISCONNECT);
+	new = find(c, SESSION_CONNECT);
 	assert_non_null(gone);
 	assert_int_equal(gone->link, old.link);
 	assert_true(gone->silent);
@@ -44,8 +49,8 @@ static void a_forgotten_connection_costs_no_lease(void **state)
 	end(&c);
 }
 
-/* One connection more, not one every 400 ms: it may be the master that stands still. Who looks for
- * another master goes on looking. */
+/* The link is kept, since it may be the master that stands still. The search for another master
+ * continues. */
 static void who_was_not_heard_is_not_called_again(void **state)
 {
 	struct client c;
@@ -59,7 +64,7 @@ static void who_was_not_heard_is_not_called_again(void **state)
 		connects += count_of(&c, SESSION_CONNECT);
 		asked += count_of(&c, SESSION_ASK);
 	}
-	assert_int_equal(connects, 1);
+	assert_int_equal(connects, 0);
 	assert_true(asked >= 4);
 	end(&c);
 }
@@ -180,10 +185,10 @@ static void a_slow_line_is_not_silent(void **state)
 		assert_int_equal(link, l.link);
 		session_link_moved(c.s, link, c.now - 100 * MS);
 		at(&c, 0);
-		assert_null(find(&c, SESSION_DISCONNECT));
+		assert_null(find(&c, SESSION_RACE));
 	}
 	at(&c, SESSION_SILENT_NS);
-	assert_non_null(find(&c, SESSION_DISCONNECT));
+	assert_non_null(find(&c, SESSION_RACE));
 	end(&c);
 }
 

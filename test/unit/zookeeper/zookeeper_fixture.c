@@ -32,7 +32,7 @@ static void carry_out(void *context, const struct session_action *a)
 		g->link = a->link;
 	else if (a->kind == SESSION_DISCONNECT)
 		g->call_count = 0;
-	else if (a->request.kind != MESSAGE_KEEP_ALIVE)
+	else if (a->kind == SESSION_SEND && a->request.kind != MESSAGE_KEEP_ALIVE)
 		call_note(g, a);
 	else if (a->request.keep_alive.immediate)
 		g->keep_alive = a->call_id;

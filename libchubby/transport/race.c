@@ -1,0 +1,131 @@
+/*
+ * Races a silent connection against a new one to the same address.
+ *
+ * Silence may mean a network outage, a slow replica, or a firewall that has forgotten the
+ * connection. Only the last needs a new connection, and in the other cases the handshakes of a whole
+ * fleet would outlast its leases. So the calls stay on the old connection, the incumbent. The
+ * challenger carries no calls, and replaces the incumbent only if the server answers it first.
+ */
+#include "transport/transport_internal.h"
+
+#include "base/clock.h"
+#include "base/os/tcp.h"
+
+/* Once the network works again, both ends of the incumbent retransmit within this time. */
+#define HEAD_START_NS ((TCP_BACKOFF_CAP_MS + 250) * NS_PER_MS)
+#define HANDSHAKE_MIN_NS (1 * NS_PER_S)
+/* How long one challenger of a large cell keeps the others waiting, if the lease allows. */
+#define TURN_NS (4 * NS_PER_S)
+/* An incumbent that has made progress within this time is slow, not dead. */
+#define PROGRESS_NS (400 * NS_PER_MS)
+
+static int64_t turn_ns(const struct connection *c, int64_t now_ns)
+{
+	return reconnect_bound_ns(TURN_NS, c->pace.lease_end_ns, now_ns);
+}
+
+bool race_handshake_is_overdue(const struct connection *c, int64_t now_ns)
+{
+	const int64_t left_ns = c->pace.lease_end_ns - now_ns;
+
+	return connection_contact(c) == CONTACT_HANDSHAKE && left_ns > 0 &&
+	       now_ns - c->connected_ns >=
+		       time_later(left_ns / (c->pace.is_large_cell ? 2 : 4), HANDSHAKE_MIN_NS);
+}
+
+/* In a large cell, the connections without a link take turns. Returns whether it is this one's
+ * turn. If so, a predecessor that has not reached its server gives up. */
+static bool turn_take(const struct connection *c, int64_t now_ns)
+{
+	for (struct connection *other = *c->list; other != NULL; other = other->next) {
+		if (other->incumbent == NULL || other->incumbent->mux != NULL ||
+		    other->dial == NULL)
+			continue;
+		if (other->dial->reached_ns != 0 || now_ns - other->created_ns < turn_ns(c, now_ns))
+			return false;
+		connection_free(other);
+		break;
+	}
+	return true;
+}
+
+void race_begin(struct connection *c, struct transport_user *u)
+{
+	const int64_t now_ns = clock_now_ns();
+
+	c->is_silent = true;
+	if (c->challenger != NULL && race_handshake_is_overdue(c->challenger, now_ns))
+		connection_free(c->challenger);
+	c->pace = u->pace;
+	if (c->challenger != NULL ||
+	    (u->pace.is_large_cell && c->mux == NULL && !turn_take(c, now_ns)))
+		return;
+	c->challenger = connection_new(u, c->address, c->place);
+	c->challenger->incumbent = c;
+}
+
+int64_t race_handshake_at(const struct connection *c, int64_t reached_ns)
+{
+	const int64_t left_ns = c->pace.lease_end_ns - reached_ns;
+	int64_t at_ns = reached_ns;
+
+	if (c->incumbent == NULL || !c->pace.is_large_cell)
+		return at_ns;
+	if (c->incumbent->is_backoff_capped)
+		at_ns += left_ns > 0 ? time_earlier(HEAD_START_NS, left_ns / 2) : HEAD_START_NS;
+	for (const struct connection *other = *c->list; other != NULL; other = other->next) {
+		if (connection_contact(other) == CONTACT_HANDSHAKE)
+			at_ns = time_later(at_ns, other->connected_ns + turn_ns(c, reached_ns));
+	}
+	return at_ns;
+}
+
+void race_leave(struct connection *c)
+{
+	struct connection *challenger = c->challenger;
+
+	if (c->incumbent != NULL)
+		c->incumbent->challenger = NULL;
+	c->incumbent = c->challenger = NULL;
+	if (challenger == NULL)
+		return;
+	/* The challenger becomes an ordinary connection, whose handshake need not wait. */
+	challenger->incumbent = NULL;
+	if (challenger->dial != NULL)
+		timers_set(&c->transport->timers, &challenger->timer, clock_now_ns());
+}
+
+/* A firewall that has forgotten one idle connection has probably forgotten the others too. Racing
+ * them one after the other would take too long. */
+static void standbys_retire(const struct connection *lost)
+{
+	for (struct connection *c = *lost->list; c != NULL; c = c->next) {
+		if (c->kept_until_ns > lost->sent_ns && c->mux == NULL && c->heard_ns != 0 &&
+		    c->heard_ns < lost->sent_ns)
+			c->retired = true;
+	}
+}
+
+void race_heard(struct connection *c)
+{
+	struct connection *incumbent = c->incumbent;
+
+	c->is_silent = false;
+	if (c->challenger != NULL)
+		connection_free(c->challenger);
+	if (incumbent == NULL || connection_contact(c) != CONTACT_ESTABLISHED)
+		return;
+	race_leave(c);
+	if (connection_progress_ns(incumbent) >
+	    time_later(c->created_ns, c->heard_ns - PROGRESS_NS)) {
+		c->retired = true;
+		return;
+	}
+	if (incumbent->mux == NULL)
+		standbys_retire(incumbent);
+	c->kept_until_ns = incumbent->kept_until_ns;
+	c->served = incumbent->served;
+	incumbent->retired = incumbent->is_replaced = true;
+	incumbent->cause = ERROR_DEADLINE_EXCEEDED;
+	connection_fail(incumbent, "a connection to it stopped responding, and was replaced");
+}
