@@ -223,7 +223,7 @@ static const struct sim_profile profiles[] = {
 	{
 		/* All replicas refuse connections for most of a lease, and handshakes are free. */
 		.name = "fleet-outage",
-		FLEET, .fleet = FLEET_OUTAGE, .visitors = 2000,
+		FLEET, .fleet = FLEET_OUTAGE, .visitors = 4000,
 	},
 	{
 		/* The replicas get the processor for a moment, twice a second. */
