@@ -68,6 +68,7 @@ struct engine_peer {
 	bool snapshot_reading; /* a job reads a snapshot for this peer */
 	bool told;             /* `gossip` came on this connection */
 	bool gone;             /* gone for ever, as an operator said who finishes an upgrade */
+	bool has_left;         /* it is not in the member list any more */
 	int64_t heard_ns;      /* last frame; 0: never */
 	int64_t returned_ns;   /* first frame after it was not alive */
 	int64_t wall_unix_ms;  /* the last trusted time of its wall clock; 0: not told */

@@ -83,6 +83,16 @@ static bool is_peer(const struct engine *e, const struct paxos_membership *m,
 	return false;
 }
 
+/* An ID that returns to the member list belongs to another machine. */
+static void membership_note(const struct engine *e, struct engine_peer *p)
+{
+	const bool is_member = member_list_find(&e->member_list, p->replica) != NULL;
+
+	if (p->has_left && is_member)
+		p->address[0] = p->version[0] = p->trouble[0] = '\0';
+	p->has_left = !is_member;
+}
+
 /* Updates the list of peers. A replica that left stays in it, to be told that it left, and to help
  * others that are behind, until a new replica needs its place. */
 void engine_peers_update(struct engine *e)
@@ -94,6 +104,7 @@ void engine_peers_update(struct engine *e)
 
 		if (is_peer(e, &h->now, replica) || is_peer(e, &h->next, replica) ||
 		    (h->next.count == 0 && is_peer(e, &h->before, replica))) {
+			membership_note(e, &e->peers[i]);
 			e->peers[i++].found_at[0] = '\0';
 			continue;
 		}
@@ -334,6 +345,7 @@ static void clients_news_tell(const struct master *m, int64_t now_ns, struct cod
 void engine_gossip(struct engine *e, struct engine_time at)
 {
 	const char *notice = engine_notice(e);
+	const enum paxos_trouble_kind standing = paxos_trouble_kind(e->paxos);
 	struct codec_gossip g = {
 		.revision = cell_meta(e->cell)->revision.n,
 		.chosen = paxos_chosen(e->paxos).n,
@@ -359,7 +371,8 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		clients_news_tell(e->master, at.now_ns, &g);
 	if (notice != NULL)
 		g.trouble = bytes_of_text(notice);
-	if (e->config.advertise != NULL)
+	/* The ID of a former member may belong to another machine by now. */
+	if (e->config.advertise != NULL && standing != PAXOS_REMOVED && standing != PAXOS_REPLACED)
 		g.address = bytes_of_text(e->config.advertise);
 	for (uint32_t i = 0; i < e->peer_count; i++) {
 		presence_update(e, &e->peers[i], at.now_ns);

@@ -85,6 +85,21 @@ def replaced_and_killed():
     replace_all(kills=True)
 
 
+@case
+def reused_id():
+    """a new member that gets the ID of a removed one is listed with its own address"""
+    with machines(3) as m:
+        old = m.wait_master() % 3 + 1
+        m.kill(old)
+        m.chubby("member", "remove", str(old))
+        m.chubby("member", "add", m.clients_at(4), m.peers_at(4))
+        assert members(m)[old]["address"] == m.clients_at(4), members(m)
+        # Nor does the old machine bring its address back.
+        m.start(old)
+        cells.wait_for("the old machine to be heard", lambda: (row := members(m).get(old))
+                       and row["state"] != "silent" and row["address"] == m.clients_at(4))
+
+
 def fill(m, megabytes):
     """A state of that size."""
     for i in range(megabytes * 4):
