@@ -159,6 +159,7 @@ void net_counters(const struct net *n, struct net_counters *ret_counters)
 	ret_counters->calls_open = n->calls.used;
 	ret_counters->streams_open = lanes_open(n);
 	server_count_tls(n, ret_counters);
+	descriptors_count(n->descriptors, ret_counters);
 }
 
 /* ---- opening and closing -------------------------------------------------------------------- */
@@ -273,6 +274,7 @@ static void net_free(struct net *n)
 	streams_free(n->streams);
 	free(n->probes);
 	connections_free(n->connections);
+	descriptors_free(n->descriptors);
 	id_table_release(&n->calls);
 	arena_release(&n->arena);
 	buffer_release(&n->scratch);

@@ -183,6 +183,12 @@ void net_health_set(struct net *n, bool takes_part, bool is_master);
 void net_busy_set(struct net *n, bool busy);
 /* Returns since when some have always waited there; 0: there are none. */
 int64_t net_clients_wait_since(const struct net *n);
+/* Says how many sessions this replica has inherited as the new master, or 0 when it is master no
+ * more. For a while, newcomers do not get the file descriptors that those sessions may need. */
+void net_sessions_expect(struct net *n, uint64_t sessions);
+/* Returns a message if clients have recently reached the limit of open files, and logs it once a
+ * minute; else NULL. The caller frees it. */
+char *net_descriptor_notice(struct net *n);
 /* Sets the replica's memory limit, a share of which may hold responses that are not read yet. */
 void net_memory_limit_set(struct net *n, uint64_t bytes);
 
@@ -237,6 +243,8 @@ struct net_counters {
 	uint64_t requests, replies, pushes, malformed;
 	uint64_t peer_frames_sent, peer_frames_received, peer_frames_dropped, peer_bytes_sent;
 	uint64_t streams_open, calls_open;
+	/* The next four are explained in accept/descriptors.h. */
+	uint64_t active_connections, active_connections_limit, idle_closed, newcomers_refused;
 	/* The next five are about clients over TLS, and 0 without it. */
 	uint64_t tls_connections; /* that are open now */
 	uint64_t tls_handshakes, tls_failed_handshakes;

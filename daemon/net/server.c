@@ -204,6 +204,20 @@ static void client_identified(void *context, int connection, struct client_ident
 	connections_identify(n->connections, connection, before, now);
 }
 
+static bool client_has_room(void *context, uint32_t pending)
+{
+	const struct net *n = context;
+
+	return descriptors_have_room(n->descriptors, ACCEPTOR_TLS, pending);
+}
+
+static void client_make_room(void *context)
+{
+	const struct net *n = context;
+
+	descriptors_make_room(n->descriptors);
+}
+
 /* Creates the table of client identities. A replica without TLS or a UNIX socket has only anonymous
  * clients, so it starts even if the naming check fails. */
 static enum error connections_open(struct net *n, const struct net_config *config,
@@ -218,7 +232,8 @@ static enum error connections_open(struct net *n, const struct net_config *confi
 		return e;
 	}
 	free(trouble);
-	n->connections = connections_new(naming);
+	n->descriptors = descriptors_new(config->tls != NULL ? DESCRIPTORS_RELAYED : 1);
+	n->connections = connections_new(naming, n->descriptors);
 	return ERROR_OK;
 }
 
@@ -227,7 +242,8 @@ enum error server_open(struct net *n, const struct net_config *config, char **re
 	bool beyond_loopback = config->insecure_plaintext_beyond_loopback;
 	bool clients_anywhere = beyond_loopback || config->tls != NULL;
 	bool peers_anywhere = beyond_loopback || config->tls_peer != NULL;
-	const struct tls_callbacks callbacks = {n, client_opened, client_identified};
+	const struct tls_callbacks callbacks = {n, client_opened, client_identified,
+						client_has_room, client_make_room};
 	enum error e = connections_open(n, config, ret_trouble);
 
 	if (e != ERROR_OK)
@@ -242,7 +258,7 @@ enum error server_open(struct net *n, const struct net_config *config, char **re
 		n->client_server->tls = tls_acceptor_new(n->tls, config->tls_refuse_in_handshake,
 							 &callbacks);
 	if (config->tls == NULL || config->listen_unix != NULL)
-		n->client_server->plain = plain_acceptor_new(n->connections);
+		n->client_server->plain = plain_acceptor_new(n->connections, n->descriptors);
 	e = server_listen(n, n->client_server, "clients", config->listen_client, clients_anywhere,
 			  ret_trouble);
 	if (e == ERROR_OK)
@@ -373,6 +389,16 @@ int64_t net_clients_wait_since(const struct net *n)
 {
 	return n->client_server->plain != NULL ? plain_acceptor_waits_since(n->client_server->plain)
 					       : 0;
+}
+
+void net_sessions_expect(struct net *n, uint64_t sessions)
+{
+	descriptors_expect(n->descriptors, sessions);
+}
+
+char *net_descriptor_notice(struct net *n)
+{
+	return descriptors_notice(n->descriptors);
 }
 
 void server_count_tls(const struct net *n, struct net_counters *counters)

@@ -146,6 +146,21 @@ static void set_health(struct replica *r, int64_t now_ns)
 		       takes_part && replica_equal(leader, r->identity->self));
 }
 
+/* In a new epoch, every session has to return to the master. */
+static void expect_sessions(struct replica *r)
+{
+	const struct cell *cell = engine_cell(r->engine);
+	struct replica_id leader;
+
+	if (cell_meta(cell)->epoch.n == r->seen_epoch.n)
+		return;
+	r->seen_epoch = cell_meta(cell)->epoch;
+	leader = paxos_leader(engine_paxos(r->engine), clock_now_ns());
+	net_sessions_expect(r->net, replica_equal(leader, r->identity->self)
+					    ? cell_session_count(cell)
+					    : 0);
+}
+
 /* Runs one turn: waits for an event, takes what else is there, fires timers,
  * and sends what came of it. */
 static void turn(struct replica *r)
@@ -176,6 +191,7 @@ static void turn(struct replica *r)
 	backups_turn(r);
 	r->readmitted = readmission_turn(r);
 	replica_flush(r);
+	expect_sessions(r);
 	/* A bad memory is not saved: what it holds was perhaps never chosen. */
 	r->gathering = (r->gathering || store_wants_save(r->store, engine_applied(r->engine))) &&
 		       engine_memory_is_good(r->engine);

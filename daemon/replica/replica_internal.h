@@ -124,6 +124,7 @@ struct replica {
 	char *damage_notice;       /* owned; NULL: none */
 	char *machine_notice;      /* owned; NULL: none */
 	enum wire_trouble machine_trouble;
+	struct epoch seen_epoch; /* see expect_sessions() */
 	struct master_changes master_changes;
 	struct log_limit notes;
 	struct slow slow;

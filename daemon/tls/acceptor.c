@@ -17,10 +17,14 @@
 /* When the daemon ends: time for answers that gRPC has given. */
 #define ENDING_TIMEOUT_NS NS_PER_S
 #define SWEEP_EVERY_NS NS_PER_S
+/* The pause when there are no descriptors for a new connection. */
+#define ACCEPT_PAUSE_NS (5 * NS_PER_MS)
+/* When descriptors are short, a client has only this long for each step of its handshake. */
+#define HANDSHAKE_STALLED_NS (2 * NS_PER_S)
 
 static void watch_listeners(struct tls_acceptor *a, bool watched)
 {
-	a->out_of_descriptors = !watched;
+	a->accept_again_ns = watched ? TIME_NEVER : clock_now_ns() + ACCEPT_PAUSE_NS;
 	for (uint32_t i = 0; i < a->listener_count; i++) {
 		struct epoll_event event = {
 			.events = watched ? EPOLLIN : 0,
@@ -31,9 +35,35 @@ static void watch_listeners(struct tls_acceptor *a, bool watched)
 	}
 }
 
+static bool has_room(const struct tls_acceptor *a)
+{
+	return a->callbacks.has_room(a->callbacks.context,
+				     a->count[CONNECTION_HANDSHAKE] + a->count[CONNECTION_CLOSING]);
+}
+
+/* Connections that serve nobody are closed before any established one. */
+static void make_room(struct tls_acceptor *a)
+{
+	struct tls_connection *closing = a->connections[CONNECTION_CLOSING];
+	struct tls_connection *oldest = a->connections[CONNECTION_HANDSHAKE];
+
+	if (closing != NULL && closing->all_sent) {
+		tls_connection_free(a, closing);
+	} else if (oldest != NULL && oldest->queue == QUEUE_NONE && !oldest->delayed &&
+		   oldest->until_ns - TLS_HANDSHAKE_TIMEOUT_NS + HANDSHAKE_STALLED_NS <=
+			   clock_now_ns()) {
+		tls_connection_free(a, oldest);
+	} else {
+		a->callbacks.make_room(a->callbacks.context);
+		watch_listeners(a, false);
+	}
+}
+
 static void accept_some(struct tls_acceptor *a, int listener)
 {
-	for (int i = 0; i < ACCEPTS_AT_ONCE; i++) {
+	if (!has_room(a))
+		make_room(a);
+	for (int i = 0; i < ACCEPTS_AT_ONCE && has_room(a); i++) {
 		struct names_place client = {.size = sizeof(client.address)};
 		int fd = accept4(listener, (struct sockaddr *)&client.address, &client.size,
 				 SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -99,8 +129,7 @@ static void sweep(struct tls_acceptor *a, int64_t now_ns)
 	tls_ended_connections_forget(a);
 	expiry_sweep(a);
 	throttles_sweep(a, now_ns);
-	if (a->out_of_descriptors)
-		watch_listeners(a, true);
+	(void)has_room(a); /* updates the count of pending connections */
 }
 
 /* Gives a turn to those that stand in the queue now, at most `most`. */
@@ -122,7 +151,8 @@ static void give_turns(struct tls_acceptor *a, enum connection_queue queue, uint
 
 static int patience_ms(const struct tls_acceptor *a, int64_t now_ns)
 {
-	int64_t until_ns = time_earlier(a->sweep_ns, a->throttles_due_ns);
+	int64_t until_ns = time_earlier(time_earlier(a->sweep_ns, a->throttles_due_ns),
+					a->accept_again_ns);
 
 	if (a->queues[QUEUE_OPEN] != NULL || a->queues[QUEUE_OTHERS] != NULL || until_ns <= now_ns)
 		return 0;
@@ -161,6 +191,8 @@ static void *acceptor_main(void *argument)
 		} else {
 			take_connections(a, events, count);
 		}
+		if (now_ns >= a->accept_again_ns)
+			watch_listeners(a, true);
 		throttles_tick(a, now_ns);
 		give_turns(a, QUEUE_OPEN, UINT32_MAX, now_ns);
 		give_turns(a, QUEUE_OTHERS, HANDSHAKES_AT_ONCE, now_ns);
@@ -184,6 +216,7 @@ struct tls_acceptor *tls_acceptor_new(struct tls_ports *ports, bool refuses_in_h
 	a->refuses_in_handshake = refuses_in_handshake;
 	a->callbacks = *callbacks;
 	a->throttles_due_ns = TIME_NEVER;
+	a->accept_again_ns = TIME_NEVER;
 	a->epoll = epoll_create1(EPOLL_CLOEXEC);
 	a->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	CHECK(a->epoll >= 0 && a->wake >= 0);

@@ -33,7 +33,7 @@ struct tls_acceptor {
 	uint32_t listener_count;
 	pthread_t thread;
 	bool started;
-	bool out_of_descriptors; /* nothing is accepted until the next sweep */
+	int64_t accept_again_ns; /* after a lack of descriptors; TIME_NEVER: it accepts now */
 	atomic_bool stopped, ending;
 	pthread_mutex_t opening; /* held during callbacks.opened(); guards `stopped` */
 

@@ -165,7 +165,7 @@ extern const int64_t client_limits[CLIENT_LIMITS];
 
 struct tls_acceptor;
 
-/* Both are called on the acceptor's thread, and take references of their own. */
+/* All are called on the acceptor's thread, and take references of their own. */
 struct tls_callbacks {
 	void *context;
 	/* The handshake of a client is over. The callback provides the non-blocking socket for its
@@ -176,6 +176,11 @@ struct tls_callbacks {
 	 * later than this. `now` is NULL a moment after the connection has ended. */
 	void (*identified)(void *context, int connection, struct client_identity *before,
 			   struct client_identity *now);
+	/* Returns whether there are descriptors for another connection, besides the `pending` ones
+	 * that are in their handshake or closing. */
+	bool (*has_room)(void *context, uint32_t pending);
+	/* A connection waits for descriptors. The acceptor asks again in a moment. */
+	void (*make_room)(void *context);
 };
 
 /* `ports` must outlive it. With `refuses_in_handshake`, nothing that a refused client sends is

@@ -267,7 +267,7 @@ groups:
           runbook: docs/alerts.md#chubbyclientslimited
 
       - alert: ChubbyFewDescriptors
-        expr: chubby_open_files / chubby_open_files_limit > 0.8
+        expr: chubby_open_files / chubby_open_files_limit > 0.8 or chubby_active_connections / chubby_active_connections_limit > 0.8
         for: 5m
         labels: {severity: page}
         annotations:

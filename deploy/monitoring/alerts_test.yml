@@ -376,6 +376,15 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyFewDescriptors"}', value: 1}]
+  - name: active connections reach their limit while the reserve is free
+    interval: 30s
+    input_series:
+      - {series: 'chubby_active_connections{job="chubby",cell="c",instance="1"}', values: '250x200'}
+      - {series: 'chubby_active_connections_limit{job="chubby",cell="c",instance="1"}', values: '270x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="ChubbyFewDescriptors"}', value: 1}]
   - name: of three gateways one is down, and one is not ready
     interval: 30s
     input_series:

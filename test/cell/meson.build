@@ -203,6 +203,7 @@ cell_tests = [
   ['one_off',          'cell',    300, 'one_off'],
   ['owners',           'cell',    120, 'examples'],
   ['paused_job',       'nightly', 200, 'holder examples'],
+  ['open_files',       'cell',    240, ''],
   ['peers',            'cell',    180, 'holder'],
   ['pki',              'cell',    120, ''],
   ['publish',          'cell',    120, ''],

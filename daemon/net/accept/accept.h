@@ -5,6 +5,7 @@
  *   local.c           connections by a UNIX socket, which local_count.c counts
  *   local_relay.c     passes those on, if gRPC cannot tell them apart
  *   connections.c     connections that gRPC was given, and whose they are
+ *   descriptors.c     keeps those within the limit of open files
  *   naming_check.c    tests at startup that calls are attributed to the right connection
  *   listener_watch.c  finds out whether an old gRPC still listens on the port for peers
  */
@@ -12,6 +13,7 @@
 #define CHUBBY_NET_ACCEPT_H
 
 #include "base/os/names.h"
+#include "net/accept/descriptors.h"
 #include "net/accept/listener_watch.h"
 #include "net/queue/queue.h"
 
@@ -38,8 +40,9 @@ struct server {
 /* A client that has not sent the beginning of HTTP/2 for so long is cut off. */
 #define PLAIN_ACCEPTOR_SILENT_NS (5 * NS_PER_S)
 
-/* `connections` must outlive it. */
-struct plain_acceptor *plain_acceptor_new(struct connections *connections);
+/* Both arguments must outlive it. */
+struct plain_acceptor *plain_acceptor_new(struct connections *connections,
+					  struct descriptors *budget);
 /* Takes a socket that listens. To be called before plain_acceptor_start(). */
 void plain_acceptor_listen(struct plain_acceptor *a, int fd);
 /* Listens on a UNIX socket, likewise. INVALID_ARGUMENT, UNAVAILABLE with a message that the caller

@@ -13,13 +13,15 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-/* New numbers begin here at most, and there are so many of them at most. */
+/* New numbers begin here at most. Their range grows with the connections, up to the limit of open
+ * files, and has so many spare numbers. A wider range would only enlarge the kernel's table. */
 #define FIRST_MAX 16384
-#define COUNT_MAX 65536
+#define SPARE_NUMBERS 65536
+/* The most numbers of recently closed connections that are skipped for one new connection. */
+#define SKIPS_MAX 64
 #define NAME_BYTES (8 + PLACE_TEXT_BYTES)
 #define ABSTRACT_SCHEME "unix-abstract:"
 
@@ -32,9 +34,10 @@ struct connection {
 
 struct connections {
 	enum connection_naming naming;
+	struct descriptors *descriptors; /* NULL: nothing is counted */
 	atomic_uint changes;
-	pthread_mutex_t lock;                   /* guards the rest */
-	int first, count, next;                 /* the new numbers */
+	pthread_mutex_t lock; /* guards the rest */
+	int next;             /* where the search for a new number begins; 0: at the first one */
 	struct connection *by_number, *by_name; /* owned; each is in both */
 };
 
@@ -86,18 +89,12 @@ static void remember(struct connections *c, int number, const char *name,
 	pthread_mutex_unlock(&c->lock);
 }
 
-struct connections *connections_new(enum connection_naming naming)
+struct connections *connections_new(enum connection_naming naming, struct descriptors *descriptors)
 {
 	struct connections *c = mem_zalloc(sizeof(*c));
-	struct rlimit limit = {0};
-	int most = FIRST_MAX + COUNT_MAX;
 
-	CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0);
-	if (limit.rlim_cur < (rlim_t)most)
-		most = (int)limit.rlim_cur;
 	c->naming = naming;
-	c->first = most / 2 < FIRST_MAX ? most / 2 : FIRST_MAX;
-	c->count = most - c->first;
+	c->descriptors = descriptors;
 	CHECK(pthread_mutex_init(&c->lock, NULL) == 0);
 	return c;
 }
@@ -119,23 +116,35 @@ enum connection_naming connections_naming(const struct connections *c)
 
 /* ---- to gRPC -------------------------------------------------------------------------------- */
 
-/* Moves the socket to a number that was not used for long; -1: there is none, and it is closed. */
-static int renumber(struct connections *c, int fd)
+/* Copies the descriptor to the next free number in the rotation; -1: there is none. */
+static int copy_to_next(struct connections *c, int fd)
 {
-	int moved = -1;
+	const int half = (int)(descriptors_limit() / 2),
+		  first = half < FIRST_MAX ? half : FIRST_MAX;
+	int copy = c->next != 0 ? fcntl(fd, F_DUPFD_CLOEXEC, c->next) : -1;
+
+	if (copy < 0)
+		copy = fcntl(fd, F_DUPFD_CLOEXEC, first);
+	if (copy < 0)
+		copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	c->next = copy + 1;
+	if (c->descriptors != NULL &&
+	    c->next - first - SPARE_NUMBERS >= (int64_t)descriptors_used(c->descriptors))
+		c->next = 0;
+	return copy;
+}
+
+/* Moves the socket to a number that was not used for long; -1: there is none, and it is closed.
+ * Near the limit the rotation is short, so up to `skips` numbers that are still in the table are
+ * passed over. */
+static int renumber(struct connections *c, int fd, int skips)
+{
+	int moved;
 
 	pthread_mutex_lock(&c->lock);
-	for (int pass = 0; pass < 2 && moved < 0; pass++) {
-		moved = fcntl(fd, F_DUPFD_CLOEXEC, c->first + c->next);
-		if (moved >= c->first + c->count) {
-			close(moved);
-			moved = -1;
-		}
-		if (moved < 0)
-			c->next = 0;
-	}
-	if (moved >= 0)
-		c->next = (moved - c->first + 1) % c->count;
+	while ((moved = copy_to_next(c, fd)) >= 0 && skips-- > 0 &&
+	       find_by_number(c, moved) != NULL)
+		close(moved);
 	pthread_mutex_unlock(&c->lock);
 	close(fd);
 	return moved;
@@ -143,7 +152,7 @@ static int renumber(struct connections *c, int fd)
 
 /* Records the client's identity, and gives the socket to gRPC. `uri` is the address of the socket's
  * other end. */
-static void give(struct connections *c, grpc_server *server, int fd, const char *uri,
+static void give(struct connections *c, grpc_server *server, int fd, uint32_t cost, const char *uri,
 		 struct client_identity *identity)
 {
 	grpc_server_credentials *credentials = grpc_insecure_server_credentials_create();
@@ -151,6 +160,8 @@ static void give(struct connections *c, grpc_server *server, int fd, const char 
 
 	snprintf(descriptor, sizeof(descriptor), "fd:%d", fd);
 	remember(c, fd, c->naming == NAMING_BY_ADDRESS ? uri : descriptor, identity);
+	if (c->descriptors != NULL)
+		descriptors_add(c->descriptors, fd, cost);
 	grpc_server_add_channel_from_fd(server, fd, credentials);
 	grpc_server_credentials_release(credentials);
 }
@@ -180,14 +191,14 @@ int connections_give_pair(struct connections *c, grpc_server *server,
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0)
 		return -1;
 	if (c->naming == NAMING_BY_DESCRIPTOR || bind_to_new_address(pair[0], uri))
-		number = renumber(c, pair[1]);
+		number = renumber(c, pair[1], c->naming == NAMING_BY_DESCRIPTOR ? SKIPS_MAX : 0);
 	else
 		close(pair[1]);
 	if (number < 0) {
 		close(pair[0]);
 		return -1;
 	}
-	give(c, server, number, uri, identity);
+	give(c, server, number, DESCRIPTORS_RELAYED, uri, identity);
 	*ret_own_end = pair[0];
 	return number;
 }
@@ -195,11 +206,11 @@ int connections_give_pair(struct connections *c, grpc_server *server,
 int connections_give(struct connections *c, grpc_server *server, int fd,
 		     struct client_identity *identity)
 {
-	const int number = renumber(c, fd);
+	const int number = renumber(c, fd, 0);
 
 	CHECK(c->naming == NAMING_BY_DESCRIPTOR);
 	if (number >= 0)
-		give(c, server, number, "", identity);
+		give(c, server, number, 1, "", identity);
 	return number;
 }
 
@@ -211,7 +222,7 @@ void connections_give_plain(struct connections *c, grpc_server *server, int fd,
 
 	CHECK(identity->principal.size == 0);
 	snprintf(uri, sizeof(uri), "%s:%s", address[0] == '[' ? "ipv6" : "ipv4", address);
-	give(c, server, fd, uri, identity);
+	give(c, server, fd, 1, uri, identity);
 }
 
 /* ---- whose they are ------------------------------------------------------------------------- */

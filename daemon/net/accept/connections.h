@@ -12,6 +12,7 @@
 #ifndef CHUBBY_NET_CONNECTIONS_H
 #define CHUBBY_NET_CONNECTIONS_H
 
+#include "net/accept/descriptors.h"
 #include "tls/tls.h"
 
 #include <grpc/grpc.h>
@@ -31,7 +32,8 @@ struct connections;
  * caller frees. */
 MUST_USE enum error connection_naming_check(enum connection_naming *ret_naming, char **ret_trouble);
 
-struct connections *connections_new(enum connection_naming naming);
+/* `descriptors` counts the connections, and must outlive the table. NULL is allowed. */
+struct connections *connections_new(enum connection_naming naming, struct descriptors *descriptors);
 void connections_free(struct connections *c); /* NULL is allowed */
 enum connection_naming connections_naming(const struct connections *c);
 

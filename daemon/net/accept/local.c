@@ -13,7 +13,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -142,12 +141,9 @@ void local_give(struct local *l, grpc_server *server, int fd)
 static uint32_t max_of_one_user(uint32_t descriptors_each)
 {
 	const uint32_t most = (uint32_t)client_limits[LIMIT_LOCAL_CONNECTIONS];
-	struct rlimit files;
-	rlim_t share;
+	const uint32_t share = descriptors_limit() / 4 / descriptors_each;
 
-	CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
-	share = files.rlim_cur / 4 / descriptors_each;
-	return share < most ? (uint32_t)share : most;
+	return share < most ? share : most;
 }
 
 enum error local_open(const char *path, struct connections *connections, struct local **ret_local,
@@ -167,7 +163,7 @@ enum error local_open(const char *path, struct connections *connections, struct 
 	l->connections = connections;
 	if (connections_naming(connections) == NAMING_BY_ADDRESS)
 		l->relay = local_relay_new();
-	l->count.max = max_of_one_user(l->relay != NULL ? 3 : 1);
+	l->count.max = max_of_one_user(l->relay != NULL ? DESCRIPTORS_RELAYED : 1);
 	*ret_local = l;
 	*ret_listener = l->listener;
 	return ERROR_OK;

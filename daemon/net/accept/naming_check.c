@@ -97,7 +97,7 @@ static void server_end(struct trial *t)
 
 static bool naming_works(struct trial *t, enum connection_naming naming)
 {
-	struct connections *c = connections_new(naming);
+	struct connections *c = connections_new(naming, NULL);
 	struct client_identity *identities[CLIENTS];
 	int ends[CLIENTS];
 	bool works = true;

@@ -53,8 +53,8 @@
 #define SWEEP_EVERY_NS (500 * NS_PER_MS)
 /* Time between two looks whether the replica has time again. */
 #define BUSY_POLL_MS 5
-/* The pause after accept() failed for want of descriptors. */
-#define PAUSE_MS 100
+/* The pause when there are no descriptors for a new connection. */
+#define PAUSE_MS 5
 /* The most connections that are watched until their client has sent something. */
 #define YOUNG_MAX 8192u
 #define DESCRIPTORS_MAX (1 << 20)
@@ -71,6 +71,7 @@ struct young {
 
 struct plain_acceptor {
 	struct connections *connections;
+	struct descriptors *budget;
 	grpc_server *server;
 	struct pollfd polled[NAMES_PLACES_MAX + 2]; /* the listeners, `stop`, `local_listener` */
 	uint32_t listener_count;
@@ -232,12 +233,25 @@ static void waiting_sweep(struct plain_acceptor *a, int64_t now_ns)
 	}
 }
 
+/* Returns whether another connection may be accepted. If not, it makes room for one that waits. */
+static bool has_room(const struct plain_acceptor *a, int listener)
+{
+	if (descriptors_have_room(a->budget, ACCEPTOR_PLAIN, a->count))
+		return true;
+	if (poll(&(struct pollfd){.fd = listener, .events = POLLIN}, 1, 0) == 1)
+		descriptors_make_room(a->budget);
+	return false;
+}
+
 /* False: there are no descriptors. */
 static bool accept_some(struct plain_acceptor *a, int listener)
 {
 	while (a->count < a->capacity) {
-		int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+		int fd;
 
+		if (!has_room(a, listener))
+			return false;
+		fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 		if (fd >= 0)
 			waiting_add(a, fd);
 		else if (errno != EINTR && errno != ECONNABORTED)
@@ -250,8 +264,11 @@ static bool accept_some(struct plain_acceptor *a, int listener)
  * above. */
 static bool accept_local(struct plain_acceptor *a)
 {
-	int fd = accept4(a->local_listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+	int fd;
 
+	if (!has_room(a, a->local_listener))
+		return false;
+	fd = accept4(a->local_listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 	if (fd < 0)
 		return errno == EAGAIN || errno == EINTR || errno == ECONNABORTED;
 	local_give(a->local, a->server, fd);
@@ -363,11 +380,11 @@ static void *plain_acceptor_main(void *context)
 		await_events(a);
 		if (stop->revents != 0)
 			return NULL;
+		if ((local->revents & POLLIN) != 0)
+			well = accept_local(a);
 		for (uint32_t i = 0; i < a->listener_count; i++)
 			if ((a->polled[i].revents & POLLIN) != 0)
 				well = accept_some(a, a->polled[i].fd) && well;
-		if ((local->revents & POLLIN) != 0)
-			well = accept_local(a) && well;
 		now_ns = clock_now_ns();
 		young_sweep(a, now_ns);
 		waiting_sweep(a, now_ns);
@@ -383,13 +400,15 @@ static void *plain_acceptor_main(void *context)
 
 /* ---- from other threads --------------------------------------------------------------------- */
 
-struct plain_acceptor *plain_acceptor_new(struct connections *connections)
+struct plain_acceptor *plain_acceptor_new(struct connections *connections,
+					  struct descriptors *budget)
 {
 	struct plain_acceptor *a = mem_zalloc(sizeof(*a));
 	struct rlimit files;
 
 	CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
 	a->connections = connections;
+	a->budget = budget;
 	a->local_listener = -1;
 	a->descriptors = files.rlim_cur < DESCRIPTORS_MAX ? (int)files.rlim_cur : DESCRIPTORS_MAX;
 	a->opening = mem_zalloc((size_t)a->descriptors * sizeof(a->opening[0]));

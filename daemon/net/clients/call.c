@@ -35,6 +35,7 @@ struct unary {
 	struct client_usage *usage;     /* NULL: the client is anonymous, or not known yet */
 	size_t unread;                  /* bytes of its answer */
 	struct backlog backlog;
+	struct connection_hold hold;
 	int64_t arrived_ns;
 	struct unary *prev, *next; /* in one of the lists below */
 };
@@ -70,6 +71,7 @@ static void unary_recycle(struct net *n, struct unary *u)
 	client_usage_read(n, u->usage, u->unread);
 	backlog_shrank(n, &u->backlog, 0);
 	client_usage_end(n, u->usage);
+	descriptors_release(n->descriptors, &u->hold);
 	client_identity_unref(u->client);
 	if (n->unary->pooled == NET_POOL_MAX) {
 		free(u);
@@ -215,9 +217,10 @@ static void unary_deliver(struct net *n, struct unary *u)
 	struct net_event *event;
 	const char *refusal;
 	struct bytes input;
+	int connection;
 	enum error e;
 
-	u->client = client_of_call(n, u->call);
+	u->client = client_of_call(n, u->call, &connection);
 	refusal = client_refusal(n, u->client);
 	if (refusal != NULL) {
 		unary_refuse(n, u, ERROR_UNAUTHENTICATED, refusal);
@@ -235,6 +238,10 @@ static void unary_deliver(struct net *n, struct unary *u)
 	if (e != ERROR_OK) {
 		n->counters.malformed++;
 		unary_refuse(n, u, e, trouble);
+		return;
+	}
+	if (!descriptors_admit(n->descriptors, connection, u->head.kind, &u->hold)) {
+		unary_refuse(n, u, ERROR_RESOURCE_EXHAUSTED, CLIENT_NO_ROOM);
 		return;
 	}
 	u->head.id = id_table_add(&n->calls, &u->head);

@@ -17,13 +17,12 @@
 /* One response cuts off at most this many stalled backlogs. */
 #define BACKLOG_CUTS_MAX 32
 
-struct client_identity *client_of_call(struct net *n, grpc_call *call)
+struct client_identity *client_of_call(struct net *n, grpc_call *call, int *ret_number)
 {
-	int number;
-	struct client_identity *i = connections_find(n->connections, call, &number);
+	struct client_identity *i = connections_find(n->connections, call, ret_number);
 
 	if (n->client_server->plain != NULL)
-		plain_acceptor_heard(n->client_server->plain, number);
+		plain_acceptor_heard(n->client_server->plain, *ret_number);
 	if (i != NULL)
 		return i;
 	/* A TLS or UNIX socket client must never pass for an anonymous one. */

@@ -45,8 +45,12 @@ bool methods_need_turn(const struct net *n);
 
 /* ---- clients.c ------------------------------------------------------------------------------ */
 
-/* Returns who makes the call, whose reference the caller gives up. Never NULL. */
-struct client_identity *client_of_call(struct net *n, grpc_call *call);
+/* The message for a newcomer that descriptors_admit() refuses. */
+#define CLIENT_NO_ROOM "the master's limit of open files allows no further clients"
+
+/* Returns who makes the call, whose reference the caller gives up. Never NULL. The number of its
+ * connection is returned too, or -1. */
+struct client_identity *client_of_call(struct net *n, grpc_call *call, int *ret_number);
 /* Returns why the client is refused, and writes that to the log; NULL: it is served. */
 const char *client_refusal(struct net *n, const struct client_identity *i);
 

@@ -112,6 +112,7 @@ void lane_over(struct net *n, struct lane *l)
 {
 	while (l->calls != NULL)
 		envelope_end(n, l->calls);
+	descriptors_release(n->descriptors, &l->hold);
 	id_table_remove(&n->streams->lanes, l->id);
 	HASH_DEL(l->stream->lanes, l);
 	client_usage_close_stream(l->stream->usage);
@@ -315,6 +316,11 @@ void lane_deliver(struct net *n, struct lane *l, struct bytes input)
 	if (e != ERROR_OK) {
 		n->counters.malformed++;
 		lane_refuse_call(n, l, client_call_id, e, trouble);
+		return;
+	}
+	if (l->hold.serial == 0 &&
+	    !descriptors_admit(n->descriptors, l->stream->connection, n->request.kind, &l->hold)) {
+		lane_refuse_call(n, l, client_call_id, ERROR_RESOURCE_EXHAUSTED, CLIENT_NO_ROOM);
 		return;
 	}
 	call = lane_has_room(l, n->request.kind) ? envelope_begin(n, l, client_call_id) : NULL;

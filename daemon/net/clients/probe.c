@@ -100,7 +100,8 @@ static bool place_free(struct net *n, uint32_t wanted)
 /* Gives a stream a place. False: there is none. */
 static bool place_take(struct net *n, struct probe *p)
 {
-	struct client_identity *client = client_of_call(n, p->call);
+	int connection;
+	struct client_identity *client = client_of_call(n, p->call, &connection);
 	struct bytes host = client->host;
 	struct probe_host *by;
 	bool full;

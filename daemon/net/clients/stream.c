@@ -190,7 +190,7 @@ bool stream_check_client(struct net *n, struct stream *s)
 
 	if (s->client != NULL && s->identities == identities)
 		return true;
-	client = client_of_call(n, s->call);
+	client = client_of_call(n, s->call, &s->connection);
 	refusal = client_refusal(n, client);
 	if (refusal != NULL) {
 		const struct reply r = reply_refusing(ERROR_UNAUTHENTICATED, refusal);

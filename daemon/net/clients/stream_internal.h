@@ -30,6 +30,7 @@ struct lane {
 	uint64_t number; /* the client's */
 	struct stream *stream;
 	bool announced; /* the replica knows of it */
+	struct connection_hold hold;
 	struct envelope *calls;
 	uint32_t call_count;
 	uint32_t claim_count;   /* those of the calls that are about claims */
@@ -56,6 +57,7 @@ struct stream {
 	struct client_identity *client; /* owned; NULL: the client is refused, or not known yet */
 	uint32_t identities;            /* connections_changes() when that was found */
 	struct client_usage *usage;     /* NULL: the client is anonymous, or as above */
+	int connection;                 /* its number, once the client is known */
 	gpr_timespec deadline;
 	grpc_metadata_array metadata;
 	grpc_byte_buffer *incoming;

@@ -71,6 +71,7 @@ struct net {
 	struct probes *probes;
 	struct client_usage *usages; /* each is owned by its calls and streams */
 	struct connections *connections;
+	struct descriptors *descriptors;
 	struct peers *peers;
 	struct tls_ports *tls;
 };

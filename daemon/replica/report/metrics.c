@@ -191,6 +191,18 @@ static void add_client_limits(const struct readings *v, struct web_metric_list *
 	web_counter(list, "limited_calls_total",
 		    "Requests rejected by the per-client limit on concurrent calls.",
 		    (double)v->calls.limited_calls);
+	web_gauge(list, "active_connections", "Client connections that carry a session or a call.",
+		  (double)v->net.active_connections);
+	web_gauge(list, "active_connections_limit",
+		  "Active connections that the [limit of open files](sizing.md#file-descriptors) "
+		  "allows.",
+		  (double)v->net.active_connections_limit);
+	web_counter(list, "idle_connections_closed_total",
+		    "Idle client connections closed at the limit of open files.",
+		    (double)v->net.idle_closed);
+	web_counter(list, "new_clients_refused_total",
+		    "Requests for a session or a claim refused at the limit of open files.",
+		    (double)v->net.newcomers_refused);
 	web_gauge(list, "tls_connections", "Open TLS client connections.",
 		  (double)v->net.tls_connections);
 	web_counter(list, "tls_handshakes_total", "Completed TLS handshakes with clients.",

@@ -128,7 +128,7 @@ void replica_status(struct replica *r, struct net_call call, const struct reques
 /* ---- notices -------------------------------------------------------------------------------- */
 
 /* Shows the most important notice: damaged files come before a certificate that ends soon, and that
- * before the clock. */
+ * before the clock and the limit of open files. */
 static void show_notice(struct replica *r)
 {
 	if (r->damage_notice == NULL)
@@ -148,6 +148,8 @@ void replica_damage_notice(struct replica *r, const char *notice)
 
 static void look_at_machine(struct replica *r)
 {
+	char *shortage = net_descriptor_notice(r->net);
+
 	resources_turn(&r->resources, r->config, r->identity, clock_now_ns());
 	engine_resources_set(r->engine, &r->resources.latest);
 	net_memory_limit_set(r->net, r->resources.latest.memory_limit_bytes);
@@ -159,6 +161,12 @@ static void look_at_machine(struct replica *r)
 						       : WIRE_TROUBLE_CLOCK;
 	if (r->machine_notice == NULL)
 		r->machine_notice = clock_watch_notice(&r->clock_watch);
+	if (r->machine_notice == NULL && shortage != NULL) {
+		r->machine_notice = shortage;
+		r->machine_trouble = WIRE_TROUBLE_OTHER;
+	} else {
+		free(shortage);
+	}
 	show_notice(r);
 }
 
