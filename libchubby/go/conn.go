@@ -28,9 +28,13 @@ type conn struct {
 	channel *grpc.ClientConn
 	trouble atomic.Pointer[error] // why the dial failed; gRPC keeps only the text
 
-	dialed   atomic.Bool
-	accepted atomic.Bool               // the server's machine has accepted the socket
-	testedAt atomic.Pointer[time.Time] // as a standby connection
+	dialed     atomic.Bool
+	advancedAt atomic.Pointer[time.Time] // the end of the TCP connect, and then of the handshake
+	testedAt   atomic.Pointer[time.Time] // as a standby connection
+
+	// A search sets these before the first call.
+	connectTimeout func() time.Duration                           // After this time, the connect is repeated.
+	admit          func(ctx context.Context, isCapped bool) error // may delay or prevent the handshake
 }
 
 var errConnEnded = errors.New("the connection has ended")
@@ -51,6 +55,8 @@ func dial(address, ip, tlsDirectory string) (*conn, error) {
 			socket, err := c.openSocket(ctx, ip, tlsDirectory)
 			if err != nil {
 				c.trouble.Store(&err)
+			} else {
+				c.advance()
 			}
 			return socket, err
 		}),
@@ -69,12 +75,15 @@ func (c *conn) close() {
 	}
 }
 
-func (c *conn) isReady() bool { return c.channel.GetState() == connectivity.Ready }
-
-// isInHandshake reports whether the server has accepted the socket, but has not greeted it yet.
-func (c *conn) isInHandshake() bool {
-	return c.accepted.Load() && c.channel.GetState() == connectivity.Connecting
+func (c *conn) advance() {
+	now := time.Now()
+	c.advancedAt.Store(&now)
 }
+
+// isAccepted reports whether the connection is in its handshake or ready. All three are false for nil.
+func (c *conn) isAccepted() bool    { return c != nil && c.advancedAt.Load() != nil && !c.hasEnded() }
+func (c *conn) isReady() bool       { return c != nil && c.channel.GetState() == connectivity.Ready }
+func (c *conn) isInHandshake() bool { return c.isAccepted() && !c.isReady() }
 
 func (c *conn) hasEnded() bool {
 	if !c.dialed.Load() {
@@ -84,11 +93,58 @@ func (c *conn) hasEnded() bool {
 	return state != connectivity.Connecting && state != connectivity.Ready
 }
 
+// connect repeats an unanswered connect with new sockets, because the kernel's backoff can outlast
+// the lease. The first attempt continues meanwhile, since DNS or the network may only be slow.
+func (c *conn) connect(ctx context.Context, network, address string) (net.Conn, error) {
+	if c.connectTimeout == nil {
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	outcomes := make(chan outcome[net.Conn])
+	attempt := func(timeout time.Duration) {
+		began := time.Now()
+		socket, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, network, address)
+		if err != nil && timeout > 0 && time.Since(began) >= timeout {
+			return
+		}
+		select {
+		case outcomes <- outcome[net.Conn]{socket, err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = socket.Close()
+			}
+		}
+	}
+	go attempt(0)
+	for timeout := c.connectTimeout(); ; {
+		select {
+		case o := <-outcomes:
+			return o.result, o.err
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(timeout):
+			timeout = c.connectTimeout()
+			go attempt(timeout)
+		}
+	}
+}
+
 func (c *conn) openSocket(ctx context.Context, ip, tlsDirectory string) (net.Conn, error) {
 	connect := func(network, address string) (net.Conn, error) {
-		socket, err := new(net.Dialer).DialContext(ctx, network, address)
-		c.accepted.Store(err == nil)
-		return socket, err
+		socket, err := c.connect(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		c.advance()
+		tcp, isTCP := socket.(*net.TCPConn)
+		if isCapped := isTCP && capRetransmission(tcp); c.admit != nil {
+			if err = c.admit(ctx, isCapped); err != nil {
+				_ = socket.Close()
+				return nil, err
+			}
+		}
+		return socket, nil
 	}
 	if path, ok := strings.CutPrefix(c.address, "unix:"); ok {
 		return connect("unix", path)

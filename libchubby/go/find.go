@@ -2,7 +2,6 @@ package chubby
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -10,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
@@ -26,25 +24,10 @@ type finding struct {
 
 // helps tells whether the server names the master, or will when there is one.
 func (f finding) helps() bool {
-	return f.reply != nil || f.err == errAsked || toldIn(f.err).GetCode() == pb.Code_UNAVAILABLE
+	return f.reply != nil || toldIn(f.err).GetCode() == pb.Code_UNAVAILABLE
 }
 
 var errAsked = fail(ErrUnavailable, "it has not answered yet")
-
-// A search looks for the master, over new connections, since old ones may be silent. It asks two
-// servers at once and the others a little later. In a crowd of clients, it asks one after the
-// other, over the session's standby connections, and adds to these the ones that it opens.
-//
-// A connection costs both sides far more than a question. If a crowd answered each delay with new
-// connections, the delays would grow until all leases had ended.
-type search struct {
-	*session
-	question *pb.FindMasterRequest
-	visiting sync.Map  // addresses of the servers that get no second connection now
-	spared   time.Time // Until then the master has the session's link, and gets no other connection.
-
-	backup atomic.Pointer[conn] // the latest connection beside a silent standby connection
-}
 
 // find returns a connection to the master. It fails only if ctx ends, or the session must.
 func (s *session) find(ctx context.Context, besideLink bool) (*conn, error) {
@@ -63,11 +46,7 @@ func (s *session) find(ctx context.Context, besideLink bool) (*conn, error) {
 			return nil, ctx.Err()
 		}
 	}
-	var spared time.Time
-	if besideLink {
-		spared = time.Now().Add(s.queueTime())
-	}
-	found, err := s.searchAndFollow(ctx, spared)
+	found, err := s.searchAndFollow(ctx, besideLink)
 	if err != nil {
 		return nil, err
 	}
@@ -81,18 +60,8 @@ func (s *session) find(ctx context.Context, besideLink bool) (*conn, error) {
 	return found.master, nil
 }
 
-// queueTime returns how long a server may need for the others of a crowd.
-func (s *session) queueTime() time.Duration {
-	if !s.isInCrowd() {
-		return 0
-	} else if left := s.leaseLeft(); left > 0 {
-		return left / 2 // The rest is for another connection.
-	}
-	return 4 * time.Second
-}
-
-// servers returns all that are known in a random order, with the connected ones first and the lost
-// master last.
+// servers returns all that are known: the connected ones, the configured ones, the learnt ones, and
+// the lost master. Each group is in a random order.
 func (h *search) servers() []string {
 	members := h.members
 	if h.id == 0 && h.cellID == nil && !slices.Contains(members, h.master) {
@@ -100,80 +69,27 @@ func (h *search) servers() []string {
 	}
 	servers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(h.given, members))))
 	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
-	connected := 0
-	for i, server := range servers {
-		if h.standby.isReady(server) {
-			servers[i], servers[connected] = servers[connected], server
-			connected++
+	rank := map[string]int{}
+	for _, server := range servers {
+		switch {
+		case server == h.master && !slices.Equal(h.given, []string{server}):
+			rank[server] = 3
+		case h.standby.find(server).isReady():
+		case slices.Contains(h.given, server):
+			rank[server] = 1
+		default:
+			rank[server] = 2
 		}
 	}
-	if i := slices.Index(servers, h.master); i >= 0 {
-		servers = append(slices.Delete(servers, i, i+1), h.master)
-	}
+	slices.SortStableFunc(servers, func(a, b string) int { return rank[a] - rank[b] })
 	return servers
-}
-
-func (h *search) run(ctx context.Context) (finding, error) {
-	var askers sync.WaitGroup
-	defer askers.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-
-	servers, atOnce := h.servers(), 2
-	if h.isInCrowd() {
-		atOnce = 1
-	}
-	findings, latest, asked := make(chan finding), map[string]finding{}, 0
-	var askedAt time.Time
-	askNext := func() {
-		if askedAt = time.Now(); asked < len(servers) {
-			server := servers[asked]
-			asked++
-			askers.Go(func() { h.keepAsking(ctx, server, findings) })
-		}
-	}
-	for range atOnce {
-		askNext()
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return finding{}, ctx.Err()
-		case <-h.called: // The gap may be shorter now.
-		case <-time.After(h.gap(asked) - time.Since(askedAt)):
-			askNext()
-		case f := <-findings:
-			if f.master != nil {
-				return f, nil
-			}
-			// In a crowd only a server that cannot help passes its turn to the next.
-			if _, again := latest[f.server]; !again && (!h.isInCrowd() || !f.helps()) {
-				askNext()
-			}
-			latest[f.server] = f
-			if err := h.judge(latest, len(servers)); err != nil {
-				return finding{}, err
-			}
-		}
-	}
-}
-
-// gap returns the time after which one more server is asked.
-func (h *search) gap(asked int) time.Duration {
-	gap := 200 * time.Millisecond
-	if h.isInCrowd() && !h.isAwaited() { // It only has to be back before its lease ends.
-		return min(max(h.queueTime(), 20*time.Millisecond), 8*time.Second)
-	} else if h.isInCrowd() {
-		gap = 500 * time.Millisecond << min(asked-1, 2)
-	}
-	if left := h.leaseLeft(); left > 0 { // Several servers may be silent.
-		gap = min(gap, max(left/6, 20*time.Millisecond))
-	}
-	return gap
 }
 
 // judge returns an error if the answers so far show that no further search can help.
 func (h *search) judge(latest map[string]finding, servers int) error {
+	if len(latest) == 0 {
+		return nil
+	}
 	var troubles []string
 	var foreign, refused error
 	hope := len(latest) < servers
@@ -213,87 +129,6 @@ func (h *search) wasOwn(server string, latest map[string]finding) bool {
 	isMapped := slices.Contains(h.given, h.master) && !slices.Contains(h.members, h.master) &&
 		!slices.ContainsFunc(h.given, isForeign)
 	return server == h.master || slices.Contains(h.members, server) && !isMapped
-}
-
-func (h *search) keepAsking(ctx context.Context, server string, findings chan<- finding) {
-	conns := &h.standby
-	if !h.isInCrowd() {
-		conns = new(pool)
-		defer conns.clear()
-	}
-	for round := 0; ; round++ {
-		f := h.ask(ctx, server, conns, time.Second<<min(round/2, 2))
-		select {
-		case findings <- f:
-		case <-ctx.Done():
-			f.master.close()
-			return
-		}
-		// A cell comes back within moments. If it does not, its clients must not keep it busy.
-		pause := 100 * time.Millisecond << min(round/8, 4)
-		if h.isInCrowd() && !h.isAwaited() {
-			pause = max(pause, time.Second, min(h.returnWithin, 8*time.Second))
-		}
-		if left := h.leaseLeft(); left > 0 {
-			pause = min(pause, max(left/4, 200*time.Millisecond))
-		}
-		if !sleep(ctx, pause/2+rand.N(pause)) {
-			return
-		}
-	}
-}
-
-// ask asks a server, and then the master that it names.
-func (h *search) ask(ctx context.Context, server string, conns *pool,
-	patience time.Duration) finding {
-	f := h.visit(ctx, server, conns, h.question, patience)
-	if f.master != nil || f.err != nil {
-		return f
-	}
-	named := f.reply.Address
-	there := h.visit(ctx, named, conns,
-		&pb.FindMasterRequest{Cell: h.route.name, CellId: f.reply.CellId}, patience)
-	if there.master != nil {
-		return there
-	}
-	f.err = fail(ErrUnavailable, "it names the master %s: %v", named, cmp.Or(there.err, errAsked))
-	return f
-}
-
-// visit asks one question. It leaves the connection in the pool if it is worth another one.
-func (h *search) visit(ctx context.Context, server string, conns *pool,
-	question *pb.FindMasterRequest, patience time.Duration) finding {
-	f := finding{server: server, err: errAsked}
-	if h.isInCrowd() || question != h.question {
-		if _, taken := h.visiting.LoadOrStore(server, true); taken {
-			return f
-		}
-		defer h.visiting.Delete(server)
-	}
-	if server == h.master && !sleep(ctx, time.Until(h.spared)) {
-		return f
-	}
-	c, err := conns.get(ctx, server, h.route.tls)
-	if err != nil {
-		return finding{server: server, err: err}
-	} else if patience += h.queueTime(); h.isInCrowd() && c.isReady() {
-		c, f.reply, f.err = h.askStandby(ctx, c, question, patience)
-	} else {
-		f.reply, f.err = c.findMaster(ctx, question, patience)
-	}
-	if f.err == nil && h.route.id != nil && !bytes.Equal(f.reply.CellId, h.route.id) {
-		f.err = fail(ErrWrongCell, "%s does not tell the id that the table of cells names", server)
-	}
-	switch {
-	case f.err == nil && f.reply.Self && f.reply.Epoch >= h.question.LostEpoch && h.keepsName(server):
-		conns.take(c)
-		f.master = c
-	case f.helps() || ctx.Err() != nil:
-	case h.isInCrowd() && c.isInHandshake(): // A new one would start at the end of the same queue.
-	default:
-		conns.drop(c)
-	}
-	return f
 }
 
 // keepsName tells whether the cell knows the client at this server as it does at the others. At a

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
 
 // rereadInterval is how often a session without a master rereads the table of cells and DNS.
@@ -55,10 +53,9 @@ func (s *session) follow(r route) {
 }
 
 // searchAndFollow searches for the master, and starts over whenever the cell's route changes.
-func (s *session) searchAndFollow(ctx context.Context, spared time.Time) (finding, error) {
+func (s *session) searchAndFollow(ctx context.Context, besideLink bool) (finding, error) {
 	for {
-		h := &search{session: s, spared: spared, question: &pb.FindMasterRequest{
-			WaitMs: 2000, Cell: s.route.name, LostEpoch: s.epoch, CellId: s.cellID}}
+		h := &search{session: s, besideLink: besideLink}
 		searching, stop := context.WithCancel(ctx)
 		var changed *route
 		var reader sync.WaitGroup

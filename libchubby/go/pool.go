@@ -76,9 +76,9 @@ func (p *pool) clear(except ...string) {
 	}
 }
 
-// isReady reports whether a question to the server would need no handshake.
-func (p *pool) isReady(server string) bool {
+// find returns the connection to a server, or nil.
+func (p *pool) find(server string) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.conns[server] != nil && p.conns[server].isReady()
+	return p.conns[server]
 }

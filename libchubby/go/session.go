@@ -28,7 +28,7 @@ type session struct {
 	cancel context.CancelCauseFunc
 
 	process process
-	standby pool // connections to other replicas, in a crowd
+	standby pool // connections to other replicas, in a crowd or during a search
 
 	handles  atomic.Uint64            // the last number of a handle
 	urgent   atomic.Int64             // calls for whose answer somebody waits
@@ -233,7 +233,7 @@ func (s *session) run() {
 		s.master = next.address
 		next, err = s.serve(k, vain)
 		k.drop(err)
-		s.retireConn(k.conn, err)
+		s.retireConn(k.conn, next, err)
 		s.mu.Lock()
 		wasLive := s.link == k
 		s.link, s.refused, s.trouble = nil, err, s.master+": "+err.Error()
@@ -262,17 +262,15 @@ func (s *session) run() {
 func (s *session) pause(vain int, why error) {
 	if vain >= 0 {
 		pause := max(20*time.Millisecond<<min(vain, 6), millis(toldIn(why).GetRetryAfterMs()))
+		pause = s.step(2*pause) / 2
 		sleep(s.ctx, pause+rand.N(pause))
 		return
 	}
-	// A queue at the master costs libchubby only time, but here it costs the locks, since there is
-	// no grace period. So the crowd spreads wider than the master asks.
-	most := min(4*s.returnWithin, s.leaseLeft()/5*3) // The rest of the lease is for the search.
-	if most <= 0 {
+	most := min(s.returnWithin, s.leaseLeft()/2) // The rest of the lease is for the search.
+	if most <= 0 || s.silent.Load() {            // After silence, the search has already begun.
 		return
 	}
-	least := min(500*time.Millisecond, most/4) // The replicas need this time for the election.
-	over := time.After(least + rand.N(most-least))
+	over := time.After(rand.N(most))
 	for !s.isAwaited() {
 		select {
 		case <-s.called:
@@ -504,7 +502,7 @@ func (s *session) expect(k *link, answer <-chan *pb.ServerEnvelope,
 			return reply, nil, nil
 		case <-k.ctx.Done():
 			return nil, nil, context.Cause(k.ctx)
-		case <-time.After(patience):
+		case <-time.After(time.Until(s.bound(time.Now(), patience, 2))):
 		}
 		before := heard
 		if heard = k.answers.Load(); heard == before {
@@ -519,9 +517,10 @@ func (s *session) expect(k *link, answer <-chan *pb.ServerEnvelope,
 	listener.Go(func() {
 		select {
 		case reply = <-answer:
-			stop()
+		case <-k.ctx.Done():
 		case <-ctx.Done():
 		}
+		stop()
 	})
 	next, err := s.find(ctx, true)
 	stop()
@@ -530,6 +529,8 @@ func (s *session) expect(k *link, answer <-chan *pb.ServerEnvelope,
 	case reply != nil:
 		next.close()
 		return reply, nil, nil
+	case errors.Is(err, context.Canceled) && k.ctx.Err() != nil:
+		return nil, nil, context.Cause(k.ctx)
 	case err != nil:
 		s.end(err)
 		return nil, nil, err

@@ -6,10 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
@@ -64,79 +61,17 @@ func (s *session) adjustStandby(k *link) {
 	}
 }
 
-// retireConn disposes of the connection of a link that has ended. If the replica only had to give
-// up its mastership or its stream, the connection becomes a standby connection.
-func (s *session) retireConn(c *conn, why error) {
+// retireConn disposes of the connection of a link that has ended. Unless it has failed, or has lost a
+// race to the next link's connection, it becomes a standby connection.
+func (s *session) retireConn(c, next *conn, why error) {
+	isReplaced := next != nil && next.address == c.address
 	code := toldIn(why).GetCode()
-	if s.isInCrowd() && c.isReady() && why != errSilent && (errors.Is(why, errNoAnswer) ||
+	if s.isInCrowd() && c.isReady() && !isReplaced && (errors.Is(why, errNoAnswer) ||
 		code == pb.Code_NOT_MASTER || code == pb.Code_EPOCH_CHANGED || code == pb.Code_UNAVAILABLE) {
+		c.testedAt.Store(nil)
 		s.standby.put(c)
 	} else {
 		c.close()
-	}
-}
-
-// askStandby asks over an established connection, and returns the one that has answered.
-//
-// Silence may mean that the connection has died unnoticed, or that the replica is slow. After at
-// most half of the remaining lease, the question is therefore repeated over a backup connection,
-// and the first answer counts. While the backup waits for its handshake, the cell is probably slow,
-// so only a replica that was named as the master gets another one.
-func (h *search) askStandby(ctx context.Context, c *conn, question *pb.FindMasterRequest,
-	patience time.Duration) (*conn, *pb.FindMasterReply, error) {
-	isNamed := question != h.question
-	if left := h.leaseLeft(); left > 0 {
-		patience = min(patience, max(left/3, time.Second))
-		question = proto.CloneOf(question)
-		question.WaitMs = min(question.WaitMs, uint32(max(left/6, time.Second/2).Milliseconds()))
-	}
-	type result struct {
-		from  *conn
-		reply *pb.FindMasterReply
-		err   error
-	}
-	results := make(chan result, 2)
-	var askers sync.WaitGroup
-	defer askers.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	ask := func(c *conn) {
-		askers.Go(func() {
-			reply, err := c.findMaster(ctx, question, standbyTimeout)
-			results <- result{c, reply, err}
-		})
-	}
-	ask(c)
-	var backup *conn
-	for overdue := time.After(millis(question.WaitMs) + patience); ; {
-		select {
-		case <-overdue:
-			if other := h.backup.Load(); !isNamed && other != nil && other.isInHandshake() {
-				overdue = time.After(patience)
-			} else if backup, _ = dial(c.address, "", h.route.tls); backup != nil {
-				h.backup.Store(backup)
-				ask(backup)
-			}
-		case r := <-results:
-			hasAnswer := r.err == nil || toldIn(r.err) != nil
-			switch {
-			case backup == nil:
-			case r.from == c && !hasAnswer && ctx.Err() == nil: // It was dead: the backup remains.
-				h.standby.put(backup)
-				c, backup = backup, nil
-				continue
-			case r.from == backup && hasAnswer:
-				h.standby.put(backup)
-			case r.from == backup && ctx.Err() == nil: // The replica may only refuse new connections.
-				backup.close()
-				backup = nil
-				continue
-			default:
-				backup.close()
-				r.from = c
-			}
-			return r.from, r.reply, r.err
-		}
 	}
 }
 
@@ -160,7 +95,7 @@ func (u *upkeep) learn(members []string) {
 // a holder for two periods, including those that a search has left.
 func (u *upkeep) run(ctx context.Context, delay time.Duration) {
 	s, heldAt := u.session, time.Now()
-	for turn := rand.N(1 << 16); ; turn, delay = turn+1, 0 {
+	for turn := rand.N(1 << 16); ; delay = 0 {
 		s.mu.Lock()
 		period, others := standbyPeriod(s.returnWithin), u.others
 		s.mu.Unlock()
@@ -171,12 +106,19 @@ func (u *upkeep) run(ctx context.Context, delay time.Duration) {
 		s.mu.Lock()
 		isHolder, isConnected := s.isHolder(), s.isConnected()
 		s.mu.Unlock()
+		isOpening := func(server string) bool { // A frozen replica delays the others by one period.
+			c := s.standby.find(server)
+			return c.isInHandshake() && time.Since(*c.advancedAt.Load()) < period
+		}
 		switch {
 		case !isConnected: // A search may be using the connections.
 		case isHolder && len(others) > 0:
 			heldAt = time.Now()
 			s.standby.clear(others...)
-			u.visit(ctx, others[turn%len(others)])
+			if !slices.ContainsFunc(others, isOpening) {
+				turn++
+				u.visit(ctx, others[turn%len(others)])
+			}
 		case time.Since(heldAt) > 2*period:
 			s.standby.clear()
 		}
@@ -184,7 +126,7 @@ func (u *upkeep) run(ctx context.Context, delay time.Duration) {
 }
 
 // visit opens the connection to a replica if necessary, and tests it when that is due. It does not
-// wait, so a silent replica does not delay the visits to the others.
+// wait for the answer. A connection that fails the test is closed, unless a search may be using it.
 func (u *upkeep) visit(ctx context.Context, server string) {
 	standby := &u.session.standby
 	c, err := standby.get(ctx, server, u.tls)
@@ -199,7 +141,8 @@ func (u *upkeep) visit(ctx context.Context, server string) {
 		reply, err := c.findMaster(ctx, u.question, standbyTimeout)
 		if len(reply.GetServers()) > 0 {
 			u.learn(reply.Servers)
-		} else if ctx.Err() == nil && !(finding{reply: reply, err: err}).helps() {
+		} else if ctx.Err() == nil && !u.session.silent.Load() &&
+			!(finding{reply: reply, err: err}).helps() {
 			standby.drop(c)
 		}
 	})

@@ -135,7 +135,6 @@ func TestCrowdKeepsHandshake(t *testing.T) {
 	t.Parallel()
 	master := newStandbyReplica(t, nil)
 	s := inCrowd(t, master)
-	h := &search{session: s, question: new(pb.FindMasterRequest)}
 	s.leaseEnd = clock.Now() + 200*time.Millisecond
 	first, _ := s.standby.get(t.Context(), master.address, "")
 	for first.channel.Connect(); !first.isInHandshake(); {
@@ -143,10 +142,7 @@ func TestCrowdKeepsHandshake(t *testing.T) {
 			t.Fatal("the handshake has not begun")
 		}
 	}
-	if f := h.visit(t.Context(), master.address, &s.standby, h.question, 0); f.err == nil {
-		t.Fatal("the question was answered")
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // The question becomes overdue.
 	defer cancel()
 	if _, err := s.find(ctx, false); err != context.DeadlineExceeded {
 		t.Fatal(err)
