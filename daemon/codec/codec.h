@@ -83,6 +83,8 @@ struct codec_gossip {
 	bool serves, tells_serves;                               /* see engine/horizon.c */
 	/* The members that it does not hear, with one replica id in each nonzero byte. */
 	uint64_t unheard;
+	bool quorum_prompt; /* this and the next: see engine/placement.c */
+	uint32_t suspect_handovers;
 };
 
 /* The chosen log for a peer that is behind. The owner of the struct holds a reference to each

@@ -143,6 +143,8 @@ static const struct field gossip_rows[] = {
 	BOOL(Gossip, serves, codec_gossip, serves),
 	BOOL(Gossip, tells_serves, codec_gossip, tells_serves),
 	U64(Gossip, unheard, codec_gossip, unheard),
+	BOOL(Gossip, quorum_prompt, codec_gossip, quorum_prompt),
+	U32(Gossip, suspect_handovers, codec_gossip, suspect_handovers),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 

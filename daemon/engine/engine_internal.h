@@ -79,6 +79,7 @@ struct engine_peer {
 	struct checkpoints checkpoints;
 	struct distance distance;
 	int64_t nearest_ns; /* the shortest round trip so far; 0: not measured */
+	int64_t delayed_ns; /* when its gossip last arrived late; see placement.c */
 	char trouble[TROUBLE_BYTES];
 	char version[64];
 	/* Address for clients; empty: as the configuration says. */
@@ -190,6 +191,19 @@ struct health {
 	int64_t committing_ns;   /* when it last heard the master of a committing cell */
 };
 
+/* See placement.c. */
+struct placement {
+	/* Since when this master has been slow while another replica is better; 0: it is not. */
+	int64_t distant_since_ns, late_since_ns;
+	int64_t followed_ns;  /* when this replica was last not the master */
+	int64_t cell_slow_ns; /* when the cell last had no master, or a slow one */
+	/* Why this replica handed over, until it recovers. */
+	enum slowness { SLOWNESS_NONE, SLOWNESS_DISTANT, SLOWNESS_LATE } left_as;
+	uint32_t suspect_handovers;
+	struct slot applied[2]; /* sampled a lease apart, the older first */
+	int64_t sampled_ns;
+};
+
 struct engine {
 	struct engine_config config;
 	struct cell *cell;     /* owned */
@@ -238,7 +252,7 @@ struct engine {
 	int64_t lease_needed_ns;      /* ... the lease that would do */
 	int64_t round_trip_ns;        /* the longest one to a peer; at most the lease */
 	int64_t quorum_round_trip_ns; /* to its nearest quorum; 0: not known */
-	int64_t misplaced_ns; /* since when another replica is better placed to lead; 0: none is */
+	struct placement placement;
 	int64_t started_ns;
 	int64_t stop_at_ns;
 	struct save_schedule save_schedule;
@@ -403,6 +417,9 @@ void engine_gossip(struct engine *e, struct engine_time at);
 void engine_serve_log(struct engine *e, const struct paxos_serve *serve);
 
 /* ---- placement.c */
+/* Judges the gossip in `p`, before distance_heard() takes it. */
+void placement_heard(const struct engine *e, struct engine_peer *p, int64_t now_ns);
+void placement_tell(const struct engine *e, int64_t now_ns, struct codec_gossip *g);
 void placement_check(struct engine *e, struct engine_time at);
 
 /* ---- consistency.c */

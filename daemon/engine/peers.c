@@ -249,6 +249,7 @@ static void gossip_heard(struct engine *e, struct engine_time at, struct engine_
 	p->told = true;
 	presence_update(e, p, at.now_ns);
 	paxos_set_peer_write(e->paxos, p->replica, g->write_ns, g->quorum_write_ns);
+	placement_heard(e, p, at.now_ns);
 	distance_heard(&p->distance, e->started_ns, at.now_ns, g);
 	round_trip_update(e);
 	wall_clock_heard(e, at.now_ns, p);
@@ -354,7 +355,6 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		.format = ENGINE_FORMAT,
 		.write_ns = paxos_write_ns(e->paxos, at.now_ns),
 		.quorum_write_ns = paxos_quorum_write_ns(e->paxos),
-		.quorum_round_trip_ns = e->quorum_round_trip_ns,
 		.health = health_own(e, at.now_ns),
 		.resources = e->resources,
 		.unheard = quorum_view_unheard(e, at.now_ns),
@@ -362,6 +362,7 @@ void engine_gossip(struct engine *e, struct engine_time at)
 	};
 
 	consistency_tell(e, &g);
+	placement_tell(e, at.now_ns, &g);
 	epoch_clock_tell(e, at, &g);
 	if (paxos_found_contradiction(e->paxos)) {
 		g.contradiction = paxos_contradiction(e->paxos).n;

@@ -504,6 +504,8 @@ int64_t paxos_leader_heard(const struct paxos *p);
 int64_t paxos_lease_until(const struct paxos *p);
 /* Returns the current L: what this replica asks for as master, or has adopted from its master. */
 int64_t paxos_lease_ns(const struct paxos *p);
+/* Returns when an answer last came too late for the configured lease; 0: never. */
+int64_t paxos_extension_needed_at(const struct paxos *p);
 /* Returns the timeout, lengthened in the same proportion as L. */
 int64_t paxos_scaled_ns(const struct paxos *p, int64_t timeout_ns);
 struct slot paxos_chosen(const struct paxos *p);

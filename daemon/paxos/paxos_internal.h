@@ -318,8 +318,9 @@ struct stall {
 
 struct timescale {
 	uint32_t doublings;
-	int64_t period_ns;  /* when the current period began */
-	int64_t slowest_ns; /* the longest that the lease had to last in that period */
+	int64_t period_ns;    /* when the current period began */
+	int64_t slowest_ns;   /* the longest that the lease had to last in that period */
+	int64_t needed_at_ns; /* see paxos_extension_needed_at() */
 };
 
 /* The progress of `durable.longest_lease_ns` on its way to the disk. */

@@ -31,6 +31,11 @@ int64_t paxos_lease_ns(const struct paxos *p)
 			    timescale_longest_lease_ns(&p->config));
 }
 
+int64_t paxos_extension_needed_at(const struct paxos *p)
+{
+	return p->timescale.needed_at_ns;
+}
+
 int64_t paxos_scaled_ns(const struct paxos *p, int64_t timeout_ns)
 {
 	const int64_t per_mille = paxos_lease_ns(p) * 1000 / p->config.lease_ns;
@@ -74,6 +79,8 @@ void timescale_answered(struct paxos *p, int64_t waited_ns)
 {
 	struct timescale *t = &p->timescale;
 
+	if (waited_ns > p->config.lease_ns)
+		t->needed_at_ns = p->now_ns;
 	if (waited_ns <= paxos_lease_ns(p))
 		t->slowest_ns = time_later(t->slowest_ns, waited_ns);
 	else if (p->now_ns - t->period_ns >= paxos_lease_ns(p))

@@ -78,6 +78,7 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'horizon': ['leased', 'echoes', 'margin', 'fresh', 'boots', 'applies'],
     'restore_wait': ['bars', 'stored', 'continues', 'slows', 'compares', 'logs', 'repeats',
       'grants'],
+    'placement': ['leaves', 'prompt', 'counts', 'shares', 'recovers'],
     'stop': ['fresh', 'claims', 'yields', 'ordered'],
     'lease': ['stored', 'expired', 'inherits', 'forgets', 'echoes', 'renews', 'vetted'],
     'clocks': ['distrusts', 'waits', 'copies', 'inherits']}

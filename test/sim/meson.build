@@ -21,7 +21,7 @@ foreach folder, names : {
     'checker_model', 'checker_multi', 'checker_past', 'locker_check', 'watcher_check',
     'watcher_numbers'],
   'scenario': ['scenario', 'scenario_app', 'scenario_cache', 'scenario_host', 'scenario_members',
-    'scenario_watch', 'scenario_words'],
+    'scenario_slow', 'scenario_watch', 'scenario_words'],
 }
   foreach name : names
     sim_sources += files(folder / name + '.c')

@@ -393,11 +393,19 @@ void sim_mutate_received(struct host *h, uint32_t source, struct paxos_message *
 
 /* ---- network -------------------------------------------------------------------------------- */
 
+/* A lasting delay that a scenario has set. */
+struct sim_slowness {
+	uint32_t hosts;      /* bits */
+	bool follows_master; /* it affects whichever host is master instead */
+	int64_t delay_ns, since_ns;
+};
+
 struct sim_net {
 	uint32_t loss_ppm, duplicate_ppm, slow_ppm;
 	uint16_t cut[MEMBERS_MAX][MEMBERS_MAX]; /* [from][to]: how many cuts block the link */
 	uint64_t cuts;
 	uint32_t thin; /* bits of the hosts whose links a scenario has limited */
+	struct sim_slowness congested, starved;
 	/* When each connection has sent all that it was given: [from][to][is bulk]. */
 	int64_t free_ns[MEMBERS_MAX][MEMBERS_MAX][2];
 };

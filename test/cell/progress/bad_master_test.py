@@ -66,6 +66,20 @@ def too_distant():
         cases.within(0.25, bystander.longest_wait(began), "a call at the nearer master")
 
 
+@long_case
+def congested():
+    """a master whose links are congested hands over, although it has extended its lease"""
+    with GrayCell(3) as c:
+        bystander, old = Bystander(c), c.wait_whole()
+        for step in range(1, 11):  # The lease grows with the delay.
+            c.set_links(of=old, delay_s=0.05 * step)
+            time.sleep(0.3)
+        began = time.monotonic()
+        c.wait_master(other_than=old)
+        cases.within(10, time.monotonic() - began, "replacing the master")
+        bystander.check()
+
+
 def loses_sender(silently):
     with GrayCell(3, ["--keep-slots", "100"]) as c:
         late = c.others(c.wait_master())[0]

@@ -161,4 +161,11 @@ bool sim_scenario_members_answered(const struct world *w);
 void sim_scenario_faults_end(struct sim_scenario *s);
 void sim_scenario_held_drop(struct sim_scenario *s);
 
+/* scenario_slow.c */
+bool sim_scenario_slow(struct sim_scenario *s, struct words *t, struct sim_slowness *ret_slowness);
+/* Returns the delay that `congest` adds to a message. */
+int64_t sim_scenario_congestion_ns(const struct host *from, const struct host *to);
+/* Pauses the hosts that `starve` has named, once they have run for a moment. */
+void sim_scenario_starve(struct world *w);
+
 #endif

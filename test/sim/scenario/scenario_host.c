@@ -348,6 +348,10 @@ bool sim_scenario_host_command(struct sim_scenario *s, struct words *t)
 		return cut(s, t);
 	if (words_next_is(t, "thin"))
 		return words_hosts(s, t, &s->world->net.thin);
+	if (words_next_is(t, "congest"))
+		return sim_scenario_slow(s, t, &s->world->net.congested);
+	if (words_next_is(t, "starve"))
+		return sim_scenario_slow(s, t, &s->world->net.starved);
 	if (words_next_is(t, "unreached"))
 		return unreached(s, t);
 	if (words_next_is(t, "misconfigured"))

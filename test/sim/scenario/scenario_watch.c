@@ -82,12 +82,14 @@ static void watch_host(struct sim_scenario *s, struct host *h)
 {
 	bool serves = sim_host_serves(h);
 	bool lost = h->paxos != NULL && paxos_role(h->paxos) == PAXOS_LOST;
+	/* The many short gaps in a slow master's lease would fill the story. */
+	bool is_slow = s->world->net.congested.delay_ns > 0 || s->world->net.starved.delay_ns > 0;
 
-	if (serves && !s->serves[h->index])
+	if (serves && !s->serves[h->index] && (!is_slow || h->epoch.n > s->epoch))
 		sim_scenario_say(s, "r%u is master, epoch %s", h->id.n,
 				 ordinal(&s->epochs, h->epoch.n));
 	/* If the host is paused or down, the script has told it already. */
-	if (!serves && s->serves[h->index] && h->state == HOST_UP)
+	if (!serves && s->serves[h->index] && h->state == HOST_UP && !is_slow)
 		sim_scenario_say(s, "r%u is master no more", h->id.n);
 	if (serves && h->epoch.n > s->epoch)
 		s->epoch = h->epoch.n;

@@ -107,6 +107,8 @@ static int64_t transmit(struct host *from, struct host *to, bool is_bulk, size_t
 {
 	if ((from->world->net.thin & (1u << from->index | 1u << to->index)) != 0)
 		return sim_net_queue(from, to, is_bulk, size_bytes, THIN_BYTE_NS);
+	if (from->world->net.congested.delay_ns > 0)
+		return sim_scenario_congestion_ns(from, to);
 	return sim_gray_transmit(from, to, is_bulk, size_bytes);
 }
 
@@ -384,6 +386,7 @@ void sim_net_calm(struct world *w)
 {
 	memset(w->net.cut, 0, sizeof(w->net.cut));
 	w->net.thin = 0;
+	w->net.congested = w->net.starved = (struct sim_slowness){0};
 	for (uint32_t a = 0; a < w->host_count; a++)
 		for (uint32_t b = a + 1; b < w->host_count; b++)
 			connect(w, a, b);

@@ -115,6 +115,7 @@ static void probe(struct world *w)
 	sim_claims_probe(w);
 	sim_lines_probe(w);
 	sim_reaper_probe(w);
+	sim_scenario_starve(w);
 	if (w->now_ns - w->served_ns > NS_PER_S)
 		w->masterless_ns = w->now_ns;
 	if (bound_ns > 0 && w->now_ns - w->served_ns > bound_ns &&
