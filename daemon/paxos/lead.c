@@ -312,7 +312,6 @@ static bool lead_timeouts(struct paxos *p)
 		return true;
 	}
 	if (p->now_ns >= lead_lapse_ns(p)) {
-		stall_lease_lapsed(p);
 		timescale_double(p);
 		lead_step_down(p, "no majority answers; the lease has lapsed");
 		return true;

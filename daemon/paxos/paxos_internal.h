@@ -658,7 +658,6 @@ void stall_chosen(struct paxos *p, const struct value *value);
 void stall_released(struct stall *s, int64_t now_ns, uint32_t stalls);
 /* Steps down if the oldest open slot has timed out, and returns whether it did. */
 bool stall_step_down(struct paxos *p);
-void stall_lease_lapsed(struct paxos *p);
 
 /* election.c */
 void election_schedule(struct paxos *p, int64_t due_ns);

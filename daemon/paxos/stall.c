@@ -110,12 +110,3 @@ bool stall_step_down(struct paxos *p)
 			"MTU and the bandwidth of this replica's network");
 	return true;
 }
-
-/* Behind a wrong MTU, a batch of small commands blocks the heartbeats that follow it. */
-void stall_lease_lapsed(struct paxos *p)
-{
-	const struct tail_entry *e = stall_oldest(p);
-
-	if (e != NULL && value_bytes(e->value).size > 2 * FLOW_PACKET_BYTES)
-		election_stand_back(p, STAND_BACK_NS);
-}

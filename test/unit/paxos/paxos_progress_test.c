@@ -71,6 +71,34 @@ static void test_successors_that_stall_back_off(void **state)
 	net_free(n);
 }
 
+/* On a very thin link, each large value would otherwise cause an election. */
+static void test_timeout_follows_slow_large_values(void **state)
+{
+	static const uint8_t large[100000];
+	struct net *n = started(3, 1);
+	const uint32_t master = net_master(n);
+	struct paxos *p = n->nodes[master].p;
+	uint32_t all = ~0u;
+
+	n->context = &all;
+	for (int64_t takes_ms = 1800; takes_ms <= 3000; takes_ms += 1200) {
+		n->lose = loses_accepts;
+		assert_int_equal(paxos_propose(p, net_local_ns(n, master),
+					       (struct bytes){large, sizeof(large)}),
+				 ERROR_OK);
+		net_collect(n, master);
+		net_run(n, takes_ms * NS_PER_MS);
+		n->lose = NULL;
+		paxos_peer_connected(p, net_local_ns(n, master),
+				     (struct replica_id){master % 3 + 1});
+		net_collect(n, master);
+		net_run(n, NS_PER_S);
+		assert_int_equal(n->nodes[master].depositions, 0);
+		assert_int_equal(paxos_stall(p).count, 0);
+	}
+	net_free(n);
+}
+
 static void test_stalled_master_without_a_successor_stays(void **state)
 {
 	struct net *n = started(3, 1);
@@ -271,6 +299,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_stalled_master_is_replaced_and_stands_back),
 		cmocka_unit_test(test_successors_that_stall_back_off),
+		cmocka_unit_test(test_timeout_follows_slow_large_values),
 		cmocka_unit_test(test_stalled_master_without_a_successor_stays),
 		cmocka_unit_test(test_slow_disks_elect_once),
 		cmocka_unit_test(test_absent_snapshot_sender_is_not_waited_for),
