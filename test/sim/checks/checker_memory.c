@@ -52,7 +52,11 @@ static void restart_wait_check(struct host *h, const struct paxos_message *m)
 			 (long long)(stored_ns / NS_PER_MS));
 	if (h->world->options->profile->fleet == FLEET_NONE)
 		return;
-	h->granted_until_ns = time_later(h->granted_until_ns, now_ns + m->lease_ns);
+	/* A grant runs from the arrival of the accept, whose answer then waits for the disk. */
+	const int64_t left_ns = m->kind == PAXOS_ACCEPTED ? grant_left_ns(h->world, m)
+							  : m->lease_ns;
+
+	h->granted_until_ns = time_later(h->granted_until_ns, now_ns + left_ns);
 	if (h->granted_until_ns - now_ns > stored_ns + 10 * NS_PER_MS)
 		sim_fail(h->world, "r%u has lowered its restart wait below a grant", h->id.n);
 }
