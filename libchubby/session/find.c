@@ -352,6 +352,9 @@ void session_trouble(const struct session *s, char *text, size_t size_bytes)
 			 "DNS gave no answer for cell %.*s in time: try again, or add its servers "
 			 "to the table of cells",
 			 (int)s->config.cell.size, (const char *)s->config.cell.data);
+	else if (s->no_room[0] != '\0')
+		snprintf(text, size_bytes,
+			 "no master accepts a new session: %s; run `chubby status`", s->no_room);
 	else if (s->probe.confirmed && s->id.n == 0)
 		snprintf(text, size_bytes,
 			 "the master at %.100s did not complete the request in time: run `chubby "

@@ -7,6 +7,9 @@
 
 #include "base/address.h"
 
+#define NO_ROOM_FIRST_NS (100 * NS_PER_MS)
+#define NO_ROOM_MOST_NS (4 * NS_PER_S)
+
 /* ---- link ----------------------------------------------------------------------------------- */
 
 void session_header(const struct session *s, struct request *r)
@@ -251,7 +254,8 @@ static void link_live(struct session *s)
 	}
 	s->cells_trouble[0] = '\0';
 	s->unauthenticated = false;
-	s->refusal[0] = '\0';
+	s->refusal[0] = s->no_room[0] = '\0';
+	s->no_room_pause_ns = 0;
 	find_end(s);
 	keepalive_send(s, false);
 	watches_ask(s);
@@ -347,6 +351,21 @@ static void ended_by_cell(struct session *s, const struct reply *r)
 	session_expire(s, ERROR_SESSION_EXPIRED, r->message);
 }
 
+/* The master has no room for another session. Each retry may cost it a handshake, so they use
+ * exponential backoff. */
+static void turned_away(struct session *s, const struct reply *r)
+{
+	trial_describe(s->servers[s->link_server].address, r, s->no_room);
+	s->no_room_pause_ns = time_earlier(2 * s->no_room_pause_ns + NO_ROOM_FIRST_NS,
+					   NO_ROOM_MOST_NS);
+	link_drop(s);
+	find_end(s);
+	s->rests_calmly = false;
+	s->return_at_ns = s->now_ns +
+			  rng_between(&s->rng, s->no_room_pause_ns / 2, s->no_room_pause_ns);
+	find_begin(s);
+}
+
 /* A refusal of the attach or of a KeepAlive. */
 static void link_refused(struct session *s, const struct reply *r)
 {
@@ -383,6 +402,10 @@ static void link_refused(struct session *s, const struct reply *r)
 	    r->error != ERROR_RESOURCE_EXHAUSTED && r->error != ERROR_EPOCH_CHANGED &&
 	    r->error != ERROR_CANCELLED) {
 		session_refuse(s, r);
+		return;
+	}
+	if (r->error == ERROR_RESOURCE_EXHAUSTED && s->id.n == 0) {
+		turned_away(s, r);
 		return;
 	}
 	if (r->error == ERROR_UNAUTHENTICATED) {

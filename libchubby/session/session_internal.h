@@ -236,6 +236,8 @@ struct session {
 	uint32_t vain;        /* attempts that led to nothing since the last link that worked */
 	char refusal[TRIALS_TROUBLE_BYTES]; /* see session_refusal(); empty: there is none */
 	bool unauthenticated; /* the last server refuses this client, since the last link */
+	char no_room[TRIALS_TROUBLE_BYTES]; /* why the master has refused a new session; or empty */
+	int64_t no_room_pause_ns;
 
 	enum link_state link_state;
 	uint64_t link;

@@ -2,7 +2,7 @@
  * Races a silent connection against a new one to the same address.
  *
  * Silence may mean a network outage, a slow replica, or a firewall that has forgotten the
- * connection. Only the last needs a new connection, and in the other cases the handshakes of a whole
+ * connection. Only the last needs a new connection, and in the other cases the handshakes of a
  * fleet would outlast its leases. So the calls stay on the old connection, the incumbent. The
  * challenger carries no calls, and replaces the incumbent only if the server answers it first.
  */

@@ -42,7 +42,7 @@ struct sim_packet {
 	uint64_t pipe;
 	uint64_t question; /* of a unary FindMaster; 0: it belongs to the pipe */
 	uint32_t app, life;
-	bool answered; /* of an answer: the replica itself gave it; of a lost pipe: it lost a race */
+	bool answered; /* of an answer: the replica gave it; of a lost pipe: it lost a race */
 	size_t size;
 	uint8_t data[];
 };
