@@ -5,13 +5,16 @@ import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
+import io.grpc.netty.shaded.io.netty.channel.ChannelException;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.netty.shaded.io.netty.channel.epoll.Epoll;
+import io.grpc.netty.shaded.io.netty.channel.epoll.EpollChannelOption;
 import io.grpc.netty.shaded.io.netty.channel.epoll.EpollDomainSocketChannel;
 import io.grpc.netty.shaded.io.netty.channel.epoll.EpollSocketChannel;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioDomainSocketChannel;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.grpc.netty.shaded.io.netty.channel.unix.DomainSocketAddress;
+import io.grpc.netty.shaded.io.netty.channel.unix.IntegerUnixChannelOption;
 import java.net.SocketAddress;
 import java.net.UnixDomainSocketAddress;
 import java.nio.file.Path;
@@ -23,6 +26,16 @@ import java.nio.file.Path;
 final class Connection {
     /** Stands in for a server name that Java's URI and TLS classes reject. */
     private static final String ANY_AUTHORITY = "chubby";
+    private static final int IPPROTO_TCP = 6;
+    private static final ChannelOption<Integer> THIN_LINEAR_TIMEOUTS =
+            new IntegerUnixChannelOption("TCP_THIN_LINEAR_TIMEOUTS", IPPROTO_TCP, 16);
+    private static final ChannelOption<Integer> RTO_MAX =
+            new IntegerUnixChannelOption("TCP_RTO_MAX_MS", IPPROTO_TCP, 44);
+    private static final int RETRANSMIT_MS = 1000;
+    private static final int GIVE_UP_MS = 120_000;
+
+    /** Whether this system retransmits lost packets at least once a second. */
+    static volatile boolean isBackoffCapped;
 
     final ManagedChannel channel;
 
@@ -54,12 +67,33 @@ final class Connection {
     }
 
     private Channel openSocket(boolean isUnix) {
-        if (Epoll.isAvailable()) {
-            socket = isUnix ? new EpollDomainSocketChannel() : new EpollSocketChannel();
-        } else {
-            socket = isUnix ? new NioDomainSocketChannel() : new NioSocketChannel();
-        }
+        socket = !isUnix ? tcpSocket() : Epoll.isAvailable() ? new EpollDomainSocketChannel()
+                : new NioDomainSocketChannel();
         return socket;
+    }
+
+    /** TCP's exponential backoff would keep a connection silent for long after an outage. */
+    static Channel tcpSocket() {
+        if (!Epoll.isAvailable()) {
+            return new NioSocketChannel();
+        }
+        Channel tcp = new EpollSocketChannel();
+        if (trySet(tcp, RTO_MAX, RETRANSMIT_MS)) {
+            // With the cap alone, Linux would give up the connection after about 14 seconds.
+            trySet(tcp, EpollChannelOption.TCP_USER_TIMEOUT, GIVE_UP_MS);
+            isBackoffCapped = true;
+        } else {
+            trySet(tcp, THIN_LINEAR_TIMEOUTS, 1);
+        }
+        return tcp;
+    }
+
+    private static boolean trySet(Channel tcp, ChannelOption<Integer> option, int value) {
+        try {
+            return tcp.config().setOption(option, value);
+        } catch (ChannelException e) {
+            return false;
+        }
     }
 
     /** Tells whether the server's machine has accepted the connection, and has not closed it. */

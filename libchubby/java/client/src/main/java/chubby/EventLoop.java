@@ -5,6 +5,8 @@ import io.grpc.netty.shaded.io.netty.channel.epoll.Epoll;
 import io.grpc.netty.shaded.io.netty.channel.epoll.EpollIoHandler;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
@@ -55,6 +57,16 @@ final class EventLoop extends SingleThreadIoEventLoop {
                 shutdownGracefully(LINGER_MS, 5 * LINGER_MS, TimeUnit.MILLISECONDS);
             }
         }
+    }
+
+    /** Returns a timeout that starts once this thread has run the tasks that are queued now. */
+    Future<?> after(long delayMs, Runnable onTimeout) {
+        CompletableFuture<Void> timeout = new CompletableFuture<>();
+        execute(() -> schedule(() -> {
+            timeout.complete(null);
+            onTimeout.run();
+        }, delayMs, TimeUnit.MILLISECONDS));
+        return timeout;
     }
 
     /** Netty would only log the failure of a task, such as one that writes a message. */

@@ -9,6 +9,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.UnknownFieldSet;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
+import io.grpc.ConnectivityState;
 import io.grpc.KnownLength;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
@@ -123,9 +124,18 @@ final class Link extends Recoverable {
         return !isDown() && connection.isIntact();
     }
 
-    /** Tells whether the server has accepted the connection, but has not sent a message yet. */
+    boolean hasAnswered() {
+        return heardMs != NEVER;
+    }
+
+    boolean isEstablished() {
+        return connection.isEstablished();
+    }
+
+    /** Tells whether the server's machine has accepted the connection, but the server has not. */
     boolean isInHandshake() {
-        return heardMs == NEVER && connection.isEstablished();
+        return !hasAnswered() && isEstablished()
+                && connection.channel.getState(false) != ConnectivityState.READY;
     }
 
     /** Returns how long the server has been silent since it was sent a request. */

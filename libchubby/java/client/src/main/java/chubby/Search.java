@@ -12,33 +12,37 @@ import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Predicate;
 
 /**
  * One search for the master. It ends only when a replica says of itself that it is the master, so a
- * replica that names a dead one costs no time. Old connections may be silent, so it opens new ones,
- * unless the session has {@link Standbys}.
+ * replica that names a dead one costs no time. It follows the rule that docs/design.md states for
+ * all clients. A silent connection is raced by a new one, and the lease bounds every wait.
  *
- * <p>A master with many clients tells them over how much time to spread their return. A session
- * for which no caller waits then rests for a random part of it, and asks one replica at a time.
- * A connection costs both sides far more than a question. If a crowd answered each delay with new
- * connections, the delays would grow until all leases had expired.
+ * <p>A handshake costs both sides far more than a question. If a crowd answered each delay with new
+ * connections, the delays would grow until all leases had expired. A client of a large or slow cell
+ * therefore prefers its {@link Standbys}, and starts one handshake at a time.
  *
  * <p>The owner makes all decisions. The session's thread waits between them, and opens connections.
  */
 final class Search extends Recoverable {
     private static final int QUESTION_MS = 2000;
     private static final int ANSWER_MS = 3000;
-    /** Stands for half of the lease, once that has expired. */
-    private static final int QUEUE_MS = 4000;
+    /** The longest time for which connections to other replicas delay a new one. */
+    private static final int QUEUE_MS = 8000;
+    /** After an outage, an established connection has retransmitted its data within this time. */
+    private static final int RECOVERY_MS = 1250;
+    /** A cell with this many unanswered handshakes counts as slow. */
+    private static final int SLOW_HANDSHAKES = 3;
     private static final int SURVEY_MS = 3000;
     /** Time for an election, in which a crowd should not ask. */
     private static final int ELECTION_MS = 500;
     /** The longest wait without a look at the deadlines. */
     private static final int LOOK_MS = 250;
     private static final int AGAIN_MS = 100;
-    /** Number of replicas that a crowd asks before its leases expire. */
-    private static final int ASKED_IN_TIME = 6;
     private static final int MAX_SERVERS = 64;
     private static final int REREAD_MS = 3000;
     /** Puts the server that a replica names as master before the other untried ones, due at 0. */
@@ -47,12 +51,23 @@ final class Search extends Recoverable {
     private static final class Server {
         final String address;
         Link link;
+        /** An earlier link whose question is still pending, and which the current one races. */
+        Link silent;
+        /** Precedes the link while the server seems to be unreachable. */
+        PathCheck check;
         SocketAddress target;
+        long openedMs;
+        /** Completes when an unanswered TCP connect is to be repeated. */
+        Future<?> connectTimeout = CompletableFuture.completedFuture(null);
+        /** Whether the last TCP connect was not answered. */
+        boolean isUnreachable;
+        /** The master according to its last answer, or null. */
+        Server named;
         /** Whether the current attempt has already been restarted at a new IP address. */
         boolean wasRedirected;
         /** Whether the link is a standby connection that has not answered in this search. */
         boolean isUnproven;
-        /** Whether a replica has named it as the master. */
+        /** Whether a replica has named it as the master since its last connection failed. */
         boolean wasNamed;
         boolean isChosen;
         boolean isAsked;
@@ -68,6 +83,26 @@ final class Search extends Recoverable {
             this.address = address;
         }
 
+        boolean isEstablished() {
+            return link != null && link.isEstablished();
+        }
+
+        boolean isInHandshake() {
+            return link != null && link.isInHandshake();
+        }
+
+        boolean isConnected() {
+            return isEstablished() && !isInHandshake() && refusal == null;
+        }
+
+        boolean isConnecting() {
+            return check != null ? check.passedMs < 0 : link != null && isAsked && !isEstablished();
+        }
+
+        boolean acceptsConnections() {
+            return refusal == null && (check != null ? check.passedMs >= 0 : isEstablished());
+        }
+
         boolean refusesWith(Wire.Code code) {
             return refusal != null && refusal.getCode() == code;
         }
@@ -80,11 +115,9 @@ final class Search extends Recoverable {
     private final String lostAddress;
     private final Map<String, Server> servers = new LinkedHashMap<>();
     private final List<Server> given = new ArrayList<>();
-    /** Until then a master that has the session's link gets no second connection. */
-    private final long sparedUntilMs;
+    private final long beganMs = Deadline.nowMs();
+    private List<String> advertised;
     private long restUntilMs;
-    /** Until then a silent standby connection is replaced only if it leads to the master. */
-    private long replaceAtMs;
     private long choseMs;
     private int chosen;
     private Server master;
@@ -103,12 +136,13 @@ final class Search extends Recoverable {
         List<String> order = new ArrayList<>(route.servers());
         Collections.shuffle(order);
         order.addAll(session.members);
-        if (order.removeIf(address -> address.equals(lostAddress))) {
+        if (!route.servers().equals(Collections.singletonList(lostAddress))
+                && order.removeIf(address -> address.equals(lostAddress))) {
             order.add(lostAddress);
         }
         order.forEach(address -> servers.computeIfAbsent(address, Server::new));
         route.servers().forEach(address -> given.add(servers.get(address)));
-        sparedUntilMs = Deadline.nowMs() + queueMs();
+        advertised = session.members;
         long mostMs = Math.min(session.returnWithinMs, session.leaseLeftMs() / 2);
         if (mostMs > 0) {
             restUntilMs = Deadline.nowMs() + ThreadLocalRandom.current()
@@ -142,10 +176,13 @@ final class Search extends Recoverable {
     void recover() {
         cell.isLoadingGrpc = false;
         for (Server server : servers.values()) {
-            if (server.link != null) {
+            endRace(server, server.silent);
+            if (server.isEstablished()
+                    && (session.needsMaster() || !session.isLinkedTo(server.address))) {
                 session.standbys.keep(server.link);
                 server.link = null;
             }
+            hangUp(server);
         }
     }
 
@@ -209,22 +246,87 @@ final class Search extends Recoverable {
         if (server.link == null && now < endpoint.readyAtMs()) {
             return endpoint.readyAtMs();
         }
-        if (now < sparedUntilMs && session.isLinkedTo(server.address)) {
-            return sparedUntilMs;
-        }
-        if (server.link == null && session.isLinkedTo(server.address) && !server.wasNamed
-                && servers.values().stream().anyMatch(other -> other.isUnproven)) {
-            // A standby connection will tell whether this master is worth a second connection.
+        if (server.check != null && server.check.failure != null) {
+            ended(server, Link.error(Wire.Code.UNAVAILABLE, server.check.failure.toString()));
+        } else if (server.isConnecting() && !server.connectTimeout.isDone()) {
             return now + LOOK_MS;
-        }
-        if (server.dueMs <= now && server.isAsked) {
+        } else if (server.isConnecting() || server.isAsked && server.dueMs <= now) {
             return judgeSilence(server, now);
         } else if (server.dueMs <= now && server.link == null) {
+            long dialAtMs = Math.max(raceAtMs(server), handshakeAtMs(server));
+            if (now < dialAtMs) {
+                return dialAtMs;
+            }
             next = next == null || server.dueMs < next.dueMs ? server : next;
+        } else if (server.dueMs <= now && needsRedial(server)) {
+            hangUp(server);
         } else if (server.dueMs <= now) {
             ask(server);
         }
         return server.dueMs;
+    }
+
+    private long count(Predicate<Server> test) {
+        return servers.values().stream().filter(test).count();
+    }
+
+    private boolean isLargeOrSlow() {
+        return session.isInCrowd() || count(Server::isInHandshake) >= SLOW_HANDSHAKES
+                || count(server -> server.wasNamed && server.isInHandshake()) > 0
+                        && count(Server::isConnected) > 0;
+    }
+
+    private boolean isRaced(Server server) {
+        return server.silent != null || session.isLinkedTo(server.address) && !server.isOwn;
+    }
+
+    /** Returns the end of a wait that may use half of the lease that was left at its start. */
+    private long endOfWait(long startMs, long mostMs) {
+        long leftMs = session.leaseLeftMs();
+        return startMs + (leftMs > 0
+                ? Math.min(mostMs, (leftMs + Deadline.nowMs() - startMs) / 2) : mostMs);
+    }
+
+    /** In a crowd, a silent connection gets time to recover, and standbys are raced in turn. */
+    private long raceAtMs(Server server) {
+        if (server.check != null && isRaced(server)) {
+            return endOfWait(Connection.isBackoffCapped ? server.check.passedMs : beganMs,
+                    RECOVERY_MS);
+        }
+        return server.silent != null && !server.wasNamed
+                && count(other -> other.silent != null && other.check != null) > 0
+                ? Long.MAX_VALUE : 0;
+    }
+
+    /** Any replica can name the master, so those that may still answer delay a new connection. */
+    private long handshakeAtMs(Server server) {
+        if (server.wasNamed || master != null || !isLargeOrSlow()
+                || isRaced(server) && server.address.equals(lostAddress)) {
+            return 0;
+        }
+        long openedMs = -1;
+        int awaited = 0;
+        for (Server other : servers.values()) {
+            // What has silenced one standby connection may have silenced the others too.
+            if (other.link != null && other.refusal == null && !other.address.equals(lostAddress)
+                    && !(other.isUnproven && isRaced(server))) {
+                openedMs = Math.max(openedMs, other.openedMs);
+                awaited += other.isEstablished() ? 1 : 0;
+            }
+        }
+        boolean areEnough = awaited >= Math.max(2, Math.max(advertised.size(), given.size()) / 2);
+        return openedMs < 0 ? 0 : endOfWait(openedMs, awaited == 0 ? 2 * AGAIN_MS
+                : session.isCalm() ? QUEUE_MS : areEnough ? QUESTION_MS : ELECTION_MS);
+    }
+
+    /** Tells whether the address may be a load balancer that is the only way to the master. */
+    private boolean needsRedial(Server server) {
+        if (!given.contains(server) || advertised.isEmpty() || advertised.contains(server.address)
+                || server.address.startsWith("unix:") || server.refusal != null || master != null) {
+            return false;
+        }
+        return server.named != null ? !server.named.acceptsConnections()
+                : count(other -> advertised.contains(other.address) && other.isConnected()) == 0;
     }
 
     /** A master that steps down leaves a standby connection, which beats a pending handshake. */
@@ -236,47 +338,62 @@ final class Search extends Recoverable {
             server.dueMs = Math.min(server.dueMs, Deadline.nowMs());
             server.link = link;
             server.target = link.target;
+            server.openedMs = Deadline.nowMs();
             server.isUnproven = !link.isInHandshake();
             server.isAsked = false;
             link.onEnd = why -> ended(server, why);
         }
     }
 
-    /** Decides whether to give up a silent connection, and returns when to look again. */
+    /** Decides whether silence calls for a new connection, and returns when to look again. */
     private long judgeSilence(Server server, long now) {
-        if (session.isInCrowd() && server.link != null && server.link.isInHandshake()
-                && server.link.silenceMs() < Standbys.GREETING_MS) {
+        boolean hasLease = session.leaseLeftMs() > 0;
+        if (server.isEstablished() && !server.link.hasAnswered()
+                && server.link.silenceMs() < Standbys.GREETING_MS
+                && isLargeOrSlow() && !(hasLease && needsRedial(server))) {
             // A new connection would only go to the end of the server's queue.
+            session.troubles.put(server.address, "no answer");
             return now + LOOK_MS;
         }
-        if (server.isUnproven && !server.wasNamed) {
-            // The whole cell may be paused, and any one replica can name the master.
-            if (now < replaceAtMs || servers.values().stream().anyMatch(other -> other.link != null
-                    && other.link.isInHandshake() && !other.address.equals(lostAddress))) {
-                return now + LOOK_MS;
-            }
-            replaceAtMs = now + proofMs();
+        boolean isUnreachable = server.isConnecting();
+        if (server.silent == null && server.isEstablished() && (hasLease || server.isUnproven)) {
+            server.silent = server.link;
+            server.silent.onEnd = why -> server.silent = null;
+            server.link = null;
         }
-        ended(server, Link.error(Wire.Code.UNAVAILABLE, "no answer"));
+        if (hasLease) {
+            hangUp(server);
+            cell.endpoint(server.address).failed(server.target);
+            session.troubles.put(server.address, "no answer");
+            server.isAsked = false;
+            server.wasRedirected = false;
+            server.dueMs = now;
+        } else {
+            ended(server, Link.error(Wire.Code.UNAVAILABLE, "no answer"));
+        }
+        server.isUnreachable = isUnreachable;
         return now;
     }
 
-    /** Returns the time for a standby connection's answer. The rest of the lease can replace it. */
-    private long proofMs() {
-        return withinLease(QUEUE_MS, 2);
-    }
-
-    /** Shortens a wait to a fraction of the remaining lease, as long as that runs. */
-    private long withinLease(long waitMs, int parts) {
-        long leftMs = session.leaseLeftMs();
-        return leftMs > 0 ? Math.min(waitMs, Math.max(2 * AGAIN_MS, leftMs / parts)) : waitMs;
+    /** If two connections to a server are racing, this closes the loser. */
+    private void endRace(Server server, Link winner) {
+        if (server.silent != null && server.silent == winner) {
+            hangUp(server);
+            server.link = winner;
+            server.target = winner.target;
+            winner.onEnd = why -> ended(server, why);
+        } else if (server.silent != null) {
+            server.silent.close();
+        }
+        server.silent = null;
     }
 
     /** Keeps resolving a server's name, and leaves an IP address that it no longer has. */
     private Endpoint followName(Server server, long now) {
         Endpoint endpoint = cell.endpoint(server.address);
         endpoint.refresh(now);
-        if (server.link != null && !server.wasRedirected && !endpoint.has(server.target)) {
+        if ((server.link != null || server.check != null) && !server.wasRedirected
+                && !endpoint.has(server.target)) {
             hangUp(server);
             server.wasRedirected = true;
             server.isAsked = false;
@@ -285,39 +402,16 @@ final class Search extends Recoverable {
         return endpoint;
     }
 
-    /**
-     * Returns how long a server may be busy with the others of a crowd. The rest of the lease is
-     * for another connection.
-     */
-    private long queueMs() {
-        long leftMs = session.leaseLeftMs();
-        return !session.isInCrowd() ? 0 : leftMs > 0 ? leftMs / 2 : QUEUE_MS;
-    }
-
-    private boolean isCalmCrowd() {
-        return session.isInCrowd() && session.isCalm();
-    }
-
     /** Adds a server to those that are asked, if it is time. Returns when to call it again. */
     private long choose(long now) {
         if (now < restUntilMs && session.isCalm()) {
             return restUntilMs;
         }
-        long gapMs = chosen < 2 ? 0 : 200;
-        if (isCalmCrowd() && chosen > 0) {
-            // It only has to be back before its lease expires.
-            gapMs = Math.min(queueMs() / 2, QUEUE_MS);
-        } else if (session.isInCrowd() && chosen > 0) {
-            long leftMs = session.leaseLeftMs();
-            gapMs = Math.min(500L << Math.min(chosen - 1, 4),
-                    leftMs > 0 ? leftMs / ASKED_IN_TIME : Long.MAX_VALUE);
-        }
+        long gapMs = session.isInCrowd() && chosen > 0 ? session.withinLease(ELECTION_MS, 8)
+                : chosen < 2 ? 0 : 2 * AGAIN_MS;
         Server connected = servers.values().stream().filter(server -> !server.isChosen
                 && server.link != null && !server.address.equals(lostAddress)).findFirst()
                 .orElse(null);
-        if (connected != null) {
-            gapMs = Math.min(gapMs, withinLease(ELECTION_MS, 8));
-        }
         boolean allFailed = servers.values().stream().filter(server -> server.isChosen)
                 .allMatch(server -> server.attempts > 0 && !server.isOwn);
         if (now < choseMs + gapMs && !allFailed) {
@@ -359,11 +453,32 @@ final class Search extends Recoverable {
         }
     }
 
-    /** Returns null if the server has no known address. */
+    /** Tells whether a new link would probably fail, or would start a needless handshake. */
+    private boolean needsCheck(Server server) {
+        if (!session.isInCrowd() || server.check != null || server.address.startsWith("unix:")) {
+            return false;
+        }
+        // At a round-robin balancer, each check would skip a replica.
+        boolean hasFailed = advertised.contains(server.address)
+                && count(other -> other.attempts > 0 && !other.isOwn) > 0;
+        return isRaced(server) || !server.isOwn
+                && (hasFailed || count(other -> other.isUnreachable || other.isConnecting()) > 0);
+    }
+
+    /** Returns the address for a new link, or null if none is to be opened now. */
     private SocketAddress beginConnect(Server server) {
+        if (server.link != null || !session.needsMaster()) {
+            return null;
+        }
+        boolean needsCheck = needsCheck(server);
+        server.check = null;
         server.target = cell.endpoint(server.address).target();
         if (server.target == null) {
             ended(server, Link.error(Wire.Code.UNAVAILABLE, "cannot resolve the host name"));
+        } else if (needsCheck) {
+            server.check = new PathCheck(cell, server.target);
+            limitConnect(server);
+            return null;
         } else {
             server.isAsked = true;
             cell.isLoadingGrpc = !cell.hasLoadedGrpc;
@@ -371,9 +486,13 @@ final class Search extends Recoverable {
         return server.target;
     }
 
+    /** The network thread measures this time, so that its own backlog is not taken for silence. */
+    private void limitConnect(Server server) {
+        server.connectTimeout = cell.threads.loop()
+                .after(session.withinLease(QUESTION_MS + ANSWER_MS, 4), session::wake);
+    }
+
     private void connected(Server server, Link link) {
-        // If it is not asked any more, the connection has failed already.
-        server.link = server.isAsked ? link : null;
         if (!cell.hasLoadedGrpc) {
             // A JVM with little processor time needs seconds for that.
             cell.hasLoadedGrpc = true;
@@ -382,22 +501,33 @@ final class Search extends Recoverable {
             session.connectBy = Deadline.after(cell.settings.connectTimeout);
         }
         if (server.isAsked) {
+            server.link = link;
+            server.openedMs = Deadline.nowMs();
+            limitConnect(server);
             ask(server);
+        } else {
+            // The connection has already failed, or has lost its race.
+            link.close();
         }
     }
 
     private void ask(Server server) {
-        server.isAsked = true;
-        long limitMs = server.isUnproven ? proofMs() : QUESTION_MS + Math.max(ANSWER_MS, queueMs());
+        Link link = server.link;
+        long limitMs = session.withinLease(QUESTION_MS + ANSWER_MS, 2);
         int heldMs = master == null ? (int) Math.min(QUESTION_MS, limitMs / 2) : 0;
-        server.dueMs = Deadline.nowMs() + limitMs;
-        server.link.send(ClientEnvelope.newBuilder().setFindMaster(FindMasterRequest.newBuilder()
+        server.isAsked = true;
+        server.dueMs = Deadline.nowMs() + (server.isUnproven ? limitMs * 3 / 4 : limitMs);
+        link.send(ClientEnvelope.newBuilder().setFindMaster(FindMasterRequest.newBuilder()
                 .setCell(cell.wantedName()).setCellId(cellId).setLostEpoch(session.epoch)
-                .setWaitMs(heldMs)), answer -> answered(server, answer));
+                .setWaitMs(heldMs)), answer -> answered(server, link, answer));
     }
 
     private static void hangUp(Server server) {
         server.isUnproven = false;
+        if (server.check != null) {
+            server.check.close();
+            server.check = null;
+        }
         if (server.link != null) {
             server.link.close();
             server.link = null;
@@ -415,6 +545,7 @@ final class Search extends Recoverable {
             return;
         }
         master = server == master ? null : master;
+        server.wasNamed = false;
         if (server.target != null) {
             cell.endpoint(server.address).failed(server.target);
         }
@@ -422,13 +553,14 @@ final class Search extends Recoverable {
     }
 
     private void note(Server server, Wire.Error trouble, boolean isOwn) {
-        long pauseMs = withinLease(Math.max(AGAIN_MS << Math.min(server.attempts++ / 4, 4),
-                isCalmCrowd() ? Math.max(1000, Math.min(session.returnWithinMs, 8000)) : 0), 4);
+        boolean isCalmCrowd = session.isInCrowd() && session.isCalm();
+        pause(server, Math.max(AGAIN_MS << Math.min(server.attempts++ / 4, 4),
+                isCalmCrowd ? Math.max(1000, Math.min(session.returnWithinMs, QUEUE_MS)) : 0));
         server.isAsked = false;
         server.wasRedirected = false;
+        server.isUnreachable = false;
+        server.named = null;
         server.isOwn = isOwn;
-        server.dueMs = Deadline.nowMs()
-                + ThreadLocalRandom.current().nextLong(pauseMs / 2, pauseMs * 3 / 2);
         server.refusal = switch (ChubbyException.codeOf(trouble)) {
             case UNAUTHENTICATED, PERMISSION_DENIED, WRONG_CELL, INVALID_ARGUMENT -> trouble;
             default -> null;
@@ -441,7 +573,13 @@ final class Search extends Recoverable {
         session.wake();
     }
 
-    private void answered(Server server, ServerEnvelope answer) {
+    private void pause(Server server, long meanMs) {
+        long mostMs = session.withinLease(meanMs * 3 / 2, 4);
+        server.dueMs = Deadline.nowMs() + ThreadLocalRandom.current().nextLong(mostMs / 3, mostMs);
+    }
+
+    private void answered(Server server, Link link, ServerEnvelope answer) {
+        endRace(server, link);
         FindMasterReply found = answer.getFindMaster();
         server.isUnproven = false;
         server.cellId = answer.hasError() ? answer.getError().getCellId() : found.getCellId();
@@ -465,6 +603,12 @@ final class Search extends Recoverable {
                 Server named = servers.computeIfAbsent(found.getAddress(), Server::new);
                 named.isChosen = true;
                 named.wasNamed = true;
+                server.named = named;
+                advertised = found.getServersList();
+                if (needsRedial(server)) {
+                    // A round-robin balancer needs many attempts.
+                    pause(server, 2 * AGAIN_MS << Math.min(server.attempts / 16, 3));
+                }
                 if (!named.isAsked) {
                     named.dueMs = Math.min(named.dueMs,
                             named.attempts == 0 ? DUE_FIRST : Deadline.nowMs() + AGAIN_MS);

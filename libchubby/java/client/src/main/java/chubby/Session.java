@@ -34,6 +34,7 @@ import java.util.function.Supplier;
 final class Session extends Recoverable {
     private static final int SILENCE_MS = 2000;
     private static final int RENEWAL_MIN_MS = 2000;
+    private static final int WAIT_MIN_MS = 200;
     private static final int PROBE_INTERVAL_MS = 500;
     private static final int PROBE_TIMEOUT_MS = 4500;
     /** A search starts over after this time, with all settings of the current route. */
@@ -223,6 +224,12 @@ final class Session extends Recoverable {
         return lease.leftMs();
     }
 
+    /** Shortens a wait to a fraction of the remaining lease, as long as that runs. */
+    long withinLease(long waitMs, int parts) {
+        long leftMs = leaseLeftMs();
+        return leftMs > 0 ? Math.min(waitMs, Math.max(WAIT_MIN_MS, leftMs / parts)) : waitMs;
+    }
+
     /** Tells whether the lease runs. If it has just expired, all held locks are lost. */
     boolean checkLease() {
         if (isSafe && leaseLeftMs() <= 0) {
@@ -302,7 +309,7 @@ final class Session extends Recoverable {
     }
 
     private void expectAnswer(long withinMs) {
-        schedule(patienceMs(withinMs, vainLinks, exists() ? leaseLeftMs() : 0), () -> {
+        schedule(withinLease(patienceMs(withinMs, vainLinks, leaseLeftMs()), 2), () -> {
             troubles.put(link.address, "no answer");
             needsMaster = true;
             wake();
@@ -401,7 +408,7 @@ final class Session extends Recoverable {
         troubles.put(link.address, error.getMessage());
         if (code == ErrorCode.RESOURCE_EXHAUSTED) {
             limit = ChubbyException.of(error);
-            schedule(Math.max(50, error.getRetryAfterMs()), again);
+            schedule(withinLease(Math.max(50, error.getRetryAfterMs()), 4), again);
         } else if (code == ErrorCode.SESSION_EXPIRED
                 || !exists() && code != ErrorCode.UNAVAILABLE) {
             end(ChubbyException.of(error));
@@ -491,7 +498,7 @@ final class Session extends Recoverable {
         }
         closeLink();
         // A master that takes no session must not be asked without a pause.
-        schedule(Math.min(50L * vainLinks, 1000), () -> {
+        schedule(withinLease(Math.min(50L * vainLinks, 1000), 4), () -> {
             needsMaster = true;
             wake();
         });

@@ -167,7 +167,7 @@ final class Standbys {
     /** Gives away the link to a server. Returns null if there is none. */
     Link take(String address) {
         Link link = links.remove(address);
-        if (link != null && !link.isUsable()) {
+        if (link != null && !(link.isUsable() && link.isEstablished())) {
             link.close();
             return null;
         }

@@ -24,6 +24,7 @@ final class Relay implements AutoCloseable {
     /** Decides whether a request is passed on. */
     volatile Predicate<ClientEnvelope> passes = request -> true;
     volatile boolean losesPushes;
+    volatile boolean answersOldStreams;
     /** Ignores the acquire in an Open, as older cells do. */
     volatile boolean isOlder;
     /** If it is not 0, the cell seems to have a crowd of clients. */
@@ -147,7 +148,7 @@ final class Relay implements AutoCloseable {
         } else if (reply.hasKeepAlive()) {
             reply.getKeepAliveBuilder().setReturnWithinMs(returnWithinMs);
         }
-        if (call == newest) {
+        if (call == newest || answersOldStreams) {
             call.sendMessage(Wire.Lanes.newBuilder().addLanes(Wire.Lane.newBuilder()
                     .setLane(Link.LANE).setEnvelope(reply.build().toByteString())).build()
                     .toByteArray());

@@ -15,8 +15,10 @@ import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -82,6 +84,25 @@ class StandbyTest {
     }
 
     @Test
+    void aSilentStandbyConnectionCanStillWinItsRace() throws Exception {
+        FencedLock lock = client.lock("/ls/local/late");
+        awaitStandby();
+        CompletableFuture<Void> raced = new CompletableFuture<>();
+        AtomicInteger questions = new AtomicInteger();
+        successor.answersOldStreams = true;
+        successor.passes = request -> {
+            if (request.hasFindMaster() && questions.incrementAndGet() > 1) {
+                raced.complete(null);
+                return false;
+            }
+            raced.join();
+            return true;
+        };
+        master.close();
+        assertTrue(client.checkSequencer(lock.sequencer()).isPresent() && lock.isHeld());
+    }
+
+    @Test
     void aMasterThatIsElectedAgainNeedsNoNewConnection() throws Exception {
         AtomicBoolean wasRefused = new AtomicBoolean();
         master.others = List.of();
@@ -104,7 +125,7 @@ class StandbyTest {
             client.lock("/ls/local/patient");
             try (Socket first = slow.accept()) {
                 master.close();
-                // Without a crowd, the client would connect again after five seconds.
+                // Without a crowd, the client would connect again within five seconds.
                 slow.setSoTimeout(Standbys.GREETING_MS / 2);
                 assertThrows(SocketTimeoutException.class, slow::accept);
                 first.setSoTimeout(1);
