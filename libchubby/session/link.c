@@ -356,13 +356,13 @@ static void ended_by_cell(struct session *s, const struct reply *r)
 static void turned_away(struct session *s, const struct reply *r)
 {
 	trial_describe(s->servers[s->link_server].address, r, s->no_room);
-	s->no_room_pause_ns = time_earlier(2 * s->no_room_pause_ns + NO_ROOM_FIRST_NS,
-					   NO_ROOM_MOST_NS);
 	link_drop(s);
 	find_end(s);
 	s->rests_calmly = false;
 	s->return_at_ns = s->now_ns +
 			  rng_between(&s->rng, s->no_room_pause_ns / 2, s->no_room_pause_ns);
+	s->no_room_pause_ns = time_earlier(2 * s->no_room_pause_ns + NO_ROOM_FIRST_NS,
+					   NO_ROOM_MOST_NS);
 	find_begin(s);
 }
 

@@ -59,7 +59,7 @@ def at_the_limit(tls):
         cells.wait_for("the notice", lambda: words in c.chubby("status", check=False).stdout)
         assert all(p.poll() is None for p in holders) and len(c.locks()) == most
         cells.wait_for("the tool to name the cause", lambda: "open files" in c.chubby(
-            "ls", "/ls/local", "--connect-timeout", "2s", check=False).stderr)
+            "ls", "/ls/local", "--timeout", "2s", check=False).stderr)
         holders[0].terminate()
         cells.wait_for("room for a newcomer", lambda: new_session(c, 1).code == "OK")
 
