@@ -1,6 +1,7 @@
-"""Builds the Go programs of test/bench/fleet."""
+"""Builds the Go programs for fleets of holders."""
 from __future__ import annotations
 
+import fcntl
 import functools
 import os
 import subprocess
@@ -17,8 +18,11 @@ def build(module: str, package: str) -> str:
     """Returns the program. Without cgo and the race detector, each process stays small."""
     cases.needs("go")
     program = os.path.join(BUILD, "test", "bench", "fleet-go", os.path.basename(package))
-    subprocess.run(["go", "build", "-buildvcs=false", "-o", program, package], cwd=module,
-                   env=dict(os.environ, GOWORK="off", CGO_ENABLED="0"), check=True)
+    os.makedirs(os.path.dirname(program), exist_ok=True)
+    with open(f"{program}.lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # Cases that start together would each compile gRPC.
+        subprocess.run(["go", "build", "-buildvcs=false", "-o", program, package], cwd=module,
+                       env=dict(os.environ, GOWORK="off", CGO_ENABLED="0"), check=True)
     return program
 
 

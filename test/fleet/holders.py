@@ -9,6 +9,7 @@ import collections
 import os
 import resource
 import subprocess
+import time
 from typing import Protocol, Sequence
 
 from lib import cases
@@ -41,18 +42,20 @@ class Fleet:
         self.processes: list[subprocess.Popen[bytes]] = []
         self.count = 0
 
-    def start(self, count: int, in_process: int = 1, at_once: int = STARTED_AT_ONCE) -> Fleet:
+    def start(self, count: int, in_process: int = 1, at_once: int = STARTED_AT_ONCE,
+              apart_ms: int = 0) -> Fleet:
         """Adds holders, and waits until they have their locks. A process with several holders gets
-        their number as its second argument."""
+        their number and `apart_ms` as further arguments."""
         goal = self.count + count
         with open(self.service.path(self.name), "ab") as out:
             while self.count < goal:
                 more = min(in_process, goal - self.count)
                 self.processes.append(subprocess.Popen(
                     [*self.command, f"/ls/local/{self.name}-{self.count}-",
-                     *([str(more)] if in_process > 1 else [])],
+                     *([str(more), str(apart_ms)] if in_process > 1 else [])],
                     env=self.service.env, stdin=subprocess.DEVNULL, stdout=out, stderr=out))
                 self.count += more
+                time.sleep(apart_ms / 1000)
                 if self.count // at_once > (self.count - more) // at_once or self.count == goal:
                     wait_for("the holders to start", self.have_started, 4 * cases.HANG_S)
         return self

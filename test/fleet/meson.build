@@ -1,6 +1,8 @@
 # Lock holders as separate processes. test/bench/fleet uses the same holder.
 fleet_holder = executable('holder', 'holder.c', include_directories: lib_inc,
   dependencies: [chubby_dep, threads_dep])
+fleet_crowd = executable('crowd', 'crowd.c', include_directories: lib_inc,
+  dependencies: [chubby_dep, threads_dep])
 if not sanitized
   test('fleet', python, args: cell_run + files('fleet_test.py'), suite: ['cell', 'timed'],
     timeout: 600, env: cell_env, depends: [chubbyd_exe, chubby_exe, fleet_holder])

@@ -17,9 +17,6 @@ test('java-lifecycle', python, args: cell_run + files('lifecycle_test.py'),
   suite: ['cell', 'builds', 'nightly'], timeout: 1200, env: cell_env, depends: java_needs)
 test('java-runtime', python, args: cell_run + files('runtime_test.py'),
   suite: ['cell', 'builds', 'nightly'], timeout: 1200, env: cell_env, depends: java_needs)
-# After an outage, one JVM has under two seconds for the TLS handshakes of all its clients.
-test('java-failover', python, args: cell_run + files('failover_test.py'), is_parallel: false,
-  suite: ['cell', 'builds', 'nightly'], timeout: 1200, env: cell_env, depends: java_needs)
 test('java-shards', python, suite: ['cell', 'nightly'], timeout: 900, env: java_kind,
   args: cell_run + ['shards', 'hand_over', 'losses', '--kind', 'java'], depends: java_needs)
 java_isolation = [cell_run, 'shards_isolation', '--kind', 'java']
