@@ -29,7 +29,7 @@ REPLICAS = option("replicas", 3, release=5)
 AFTER_DROPS = 1 if os.path.exists("/proc/sys/net/ipv4/tcp_rto_max_ms") else REPLICAS
 TABLE = {
     "partial": [
-        Row(outages.killed_master, REPLICAS, 0.1, is_in_ci=False),
+        Row(outages.killed_master, REPLICAS, 0.25, is_in_ci=False),
         Row(outages.dropped_requests, 2 * REPLICAS, AFTER_DROPS),
         Row(outages.dropped_replies, 2 * REPLICAS, AFTER_DROPS),
         Row(outages.frozen_master, REPLICAS + 1, 1),
@@ -57,7 +57,7 @@ ATTEMPTS = 3
 IDLE_LEAST = 0.05  # With less idle CPU time than this fraction, the machine is saturated.
 
 assert ROWS <= {row.fault.__name__ for rows in TABLE.values() for row in rows}, "no such row"
-cases.side_by_side(option("at-once", 9, release=3))
+cases.side_by_side(option("at-once", 9, release=2))
 
 
 def idle_s():
@@ -93,7 +93,7 @@ def play_row(s, row, title):
 
 
 def play(client, size, rows):
-    """A failed row does not end the case. It is repeated if the machine stalled or was saturated."""
+    """Plays every row, and repeats one that failed on a stalled or saturated machine."""
     command, failures = COMMANDS[client](), []
     firewall = Firewall()
     # So many replicas would starve the holders if they raised their priority.
