@@ -122,6 +122,24 @@ int64_t crowd_dial_at_ns(const struct session *s)
 	       (left_ns > 0 ? time_earlier(left_ns / 2, RETRY_MOST_NS) : RETRY_MOST_NS);
 }
 
+/* A question on a silent connection counts only while the link is silent too. The network is then
+ * probably down, and the questions of the whole fleet will arrive together, before the election. */
+bool crowd_has_asked_enough(const struct session *s)
+{
+	uint32_t asked = 0;
+
+	if (!crowd_is_there(s) || !is_calm(s))
+		return false;
+	for (uint32_t i = 0; i < s->server_count; i++) {
+		const struct server *v = &s->servers[i];
+
+		asked += v->question != 0 && v->member &&
+			 (s->link_state == LINK_LIVE ||
+			  server_contact(s, v) == CONTACT_ESTABLISHED);
+	}
+	return asked >= 2 && asked >= servers_member_count(s) / 2;
+}
+
 /* The longest pause before this attempt. */
 static int64_t pause_most_ns(const struct session *s, bool was_live)
 {

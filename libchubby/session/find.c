@@ -113,16 +113,19 @@ static int64_t question_hold_ns(const struct session *s, const struct server *v)
 {
 	int64_t hold_ns = SESSION_QUESTION_HOLD_NS;
 
-	while (hold_ns > crowd_bound_ns(s, hold_ns) && server_contact(s, v) == CONTACT_ESTABLISHED)
+	while (!v->tried && hold_ns > crowd_bound_ns(s, hold_ns) &&
+	       server_contact(s, v) == CONTACT_ESTABLISHED)
 		hold_ns /= 2;
 	return hold_ns;
 }
 
-/* Postpones a question that would add a handshake to those in progress. */
+/* Postpones a question that would add to the handshakes or questions in progress without need. */
 static bool question_postpone(struct session *s, struct server *v)
 {
-	const int64_t at_ns = server_contact(s, v) == CONTACT_NONE ? crowd_dial_at_ns(s) : 0;
+	int64_t at_ns = server_contact(s, v) == CONTACT_NONE ? crowd_dial_at_ns(s) : 0;
 
+	if (crowd_has_asked_enough(s))
+		at_ns = TIME_NEVER;
 	if (s->now_ns >= at_ns)
 		return false;
 	/* The postponed servers are dialled in a random order, with the lost master last. */

@@ -35,6 +35,8 @@ void servers_shuffle(struct session *s, uint32_t order[SESSION_SERVERS_MAX]);
 int64_t crowd_bound_ns(const struct session *s, int64_t pause_ns);
 /* Returns the earliest time at which a question may open another connection. */
 int64_t crowd_dial_at_ns(const struct session *s);
+/* Whether the questions in progress are enough for a session without a caller. */
+bool crowd_has_asked_enough(const struct session *s);
 /* Call this before each question or link to the server. */
 void crowd_note_use(struct session *s, const struct server *v);
 /* Whether the master told that thousands of clients must spread their return. */

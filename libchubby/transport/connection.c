@@ -234,7 +234,8 @@ enum contact transport_contact(const void *user, const char *address)
 	enum contact best = CONTACT_NONE;
 
 	for (; c != NULL; c = c->next) {
-		if (!c->is_silent && connection_contact(c) > best && leads_to(c, u, address, 0))
+		if (connection_contact(c) > best && leads_to(c, u, address, 0) &&
+		    (!c->is_silent || race_has_recovered(c)))
 			best = connection_contact(c);
 	}
 	return best;
@@ -266,6 +267,8 @@ void connection_dial_on(struct connection *c, int64_t now_ns)
 	char trouble[TROUBLE_BYTES];
 	int fd = -1;
 
+	if (c->incumbent != NULL && race_call_off(c->incumbent))
+		return;
 	switch (dial_step(t, c->dial, now_ns, &fd, &c->tls)) {
 	case DIAL_UNDER_WAY:
 		timers_set(&t->timers, &c->timer, dial_next_step(c->dial));

@@ -8,11 +8,16 @@
  */
 #include "transport/transport_internal.h"
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
+
 #include "base/clock.h"
 #include "base/os/tcp.h"
 
 /* Once the network works again, both ends of the incumbent retransmit within this time. */
 #define HEAD_START_NS ((TCP_BACKOFF_CAP_MS + 250) * NS_PER_MS)
+/* The time that a replica gets for its answer after an outage. */
+#define RECOVERY_NS (3 * NS_PER_S)
 #define HANDSHAKE_MIN_NS (1 * NS_PER_S)
 /* How long one challenger of a large cell keeps the others waiting, if the lease allows. */
 #define TURN_NS (4 * NS_PER_S)
@@ -22,6 +27,30 @@
 static int64_t turn_ns(const struct connection *c, int64_t now_ns)
 {
 	return reconnect_bound_ns(TURN_NS, c->pace.lease_end_ns, now_ns);
+}
+
+static bool has_unacknowledged(const struct connection *c)
+{
+	int bytes = 0;
+
+	return ioctl(c->source.fd, SIOCOUTQ, &bytes) != 0 || bytes > 0;
+}
+
+/* A replica holds a question until there is a master, so after an outage only TCP's acknowledgement
+ * shows that the connection works. A prompt acknowledgement proves nothing: it may come from a proxy
+ * that has lost the replica. */
+bool race_has_recovered(const struct connection *c)
+{
+	return c->was_stalled && c->pace.is_large_cell && !has_unacknowledged(c);
+}
+
+bool race_call_off(struct connection *c)
+{
+	if (!race_has_recovered(c))
+		return false;
+	c->recovered_ns = clock_now_ns();
+	race_heard(c);
+	return true;
 }
 
 bool race_handshake_is_overdue(const struct connection *c, int64_t now_ns)
@@ -53,7 +82,11 @@ void race_begin(struct connection *c, struct transport_user *u)
 {
 	const int64_t now_ns = clock_now_ns();
 
+	if (race_call_off(c) ||
+	    (c->heard_ns < c->recovered_ns && now_ns < c->recovered_ns + RECOVERY_NS))
+		return;
 	c->is_silent = true;
+	c->was_stalled = has_unacknowledged(c);
 	if (c->challenger != NULL && race_handshake_is_overdue(c->challenger, now_ns))
 		connection_free(c->challenger);
 	c->pace = u->pace;
@@ -110,7 +143,7 @@ void race_heard(struct connection *c)
 {
 	struct connection *incumbent = c->incumbent;
 
-	c->is_silent = false;
+	c->is_silent = c->was_stalled = false;
 	if (c->challenger != NULL)
 		connection_free(c->challenger);
 	if (incumbent == NULL || connection_contact(c) != CONTACT_ESTABLISHED)

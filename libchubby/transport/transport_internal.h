@@ -183,6 +183,8 @@ struct connection {
 	struct reconnect_pace pace;                /* of its latest user */
 	struct connection *challenger, *incumbent; /* its opponent in a race; at most one is set */
 	int64_t created_ns;
+	int64_t recovered_ns;   /* when its last race was called off */
+	bool was_stalled;       /* TCP had not delivered its data when it was last raced */
 	bool is_silent;         /* it is established, but has left a call unanswered */
 	bool is_replaced;       /* it has lost a race */
 	bool is_backoff_capped; /* see tcp_configure() */
@@ -246,6 +248,10 @@ void connections_flush(struct transport *t);
 
 /* Starts or continues the race of an established connection. */
 void race_begin(struct connection *c, struct transport_user *u);
+/* Whether a silent connection of a large cell has delivered its data at last. */
+bool race_has_recovered(const struct connection *c);
+/* If so, frees its challenger and returns true. */
+bool race_call_off(struct connection *c);
 /* Notes that bytes have arrived, which may decide a race. */
 void race_heard(struct connection *c);
 /* Call this when a connection ends. */
