@@ -27,6 +27,9 @@
 #define PING_TIMEOUT_LEAST_NS NS_PER_S
 /* On the Bulk link a ping waits behind large messages. That link also ends with the other one. */
 #define BULK_PING_EXTRA_MS 15000
+/* After a network outage, the handshakes of the Bulk links would delay the election. Meanwhile the
+ * Exchange link carries long messages too. */
+#define BULK_AFTER_OUTAGE_NS (2 * NS_PER_S)
 /* The factor by which an attempt that timed out raises the timeout of the next. */
 #define TIMEOUT_GROWTH 4
 /* News of another address interrupts an attempt whose timeout has grown beyond this. */
@@ -178,7 +181,7 @@ bool link_all_sent(const struct net *n)
 
 static void link_retry_at(struct net *n, struct link *l, int64_t at_ns)
 {
-	l->retry_ns = at_ns;
+	l->retry_ns = time_later(at_ns, l->not_before_ns);
 	n->peers->links_due_ns = time_earlier(n->peers->links_due_ns, at_ns);
 }
 
@@ -260,6 +263,8 @@ static void link_greeted(struct net *n, struct link *l, struct bytes frame)
 	}
 	l->state = LINK_UP;
 	l->backoff_ns = REDIAL_NS;
+	if (!l->bulk && peer_tls_is_on(n->peers->tls) && l->timeout_ns > n->peers->timeout_ns)
+		l->peer->links[1].not_before_ns = clock_now_ns() + BULK_AFTER_OUTAGE_NS;
 	/* A distant peer will take as long the next time. */
 	l->timeout_ns = time_earlier(2 * (clock_now_ns() - l->dialled_ns), l->timeout_ns);
 	if (l->timeout_ns < n->peers->timeout_ns)

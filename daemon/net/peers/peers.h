@@ -60,8 +60,9 @@ struct link {
 	grpc_status_code status;
 	grpc_slice status_text;
 	struct slice_queue queue;
-	int64_t retry_ns; /* TIME_NEVER: none */
-	bool naming;      /* waits for the peer's address */
+	int64_t retry_ns;      /* TIME_NEVER: none */
+	int64_t not_before_ns; /* the lower bound of that time */
+	bool naming;           /* waits for the peer's address */
 	/* Attempts go round the addresses of the peer. */
 	uint32_t next_place, untried;
 	int64_t round_ns;
