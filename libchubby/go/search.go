@@ -41,6 +41,8 @@ type search struct {
 	freeTurns  int // so many more servers may be asked at once
 	turnAt     time.Time
 	acceptedAt atomic.Pointer[time.Time] // of the latest connection that may start its handshake
+	// quietUntil spares a large cell the races of its clients while it elects a master.
+	quietUntil atomic.Pointer[time.Time]
 }
 
 // A target is the state of a search at one address.
@@ -90,6 +92,9 @@ func (h *search) run(ctx context.Context) (finding, error) {
 		if h.freeTurns = 1; h.besideLink { // The master may only be busy.
 			h.spared = time.Now().Add(h.step(4 * time.Second))
 		}
+	}
+	if h.quietUntil.Store(new(time.Time)); !h.besideLink && h.silent.Load() {
+		h.beQuiet() // The link has ended after a silence, so its packets arrive again.
 	}
 	servers := h.servers()
 	for _, server := range servers {
@@ -148,13 +153,35 @@ func (h *search) hasLink(server string) bool   { return h.besideLink && server =
 func (h *search) isReached(server string) bool { return h.standby.find(server).isAccepted() }
 
 // count returns the number of connections in a state, apart from those to the lost master.
-func (h *search) count(state func(*conn) bool) (n int) {
+func (h *search) count(state func(*conn) bool) int {
+	return h.countTargets(func(t *target) bool {
+		return state(h.standby.find(t.server)) || state(t.racer)
+	})
+}
+
+// isCalm reports whether the session only has to be back in a large cell before its lease ends.
+func (h *search) isCalm() bool { return h.isInCrowd() && !h.isAwaited() }
+
+// beQuiet notes that the network works. Silence then most likely means a busy replica.
+func (h *search) beQuiet() {
+	until := h.bound(time.Now(), 4*time.Second, 2)
+	h.quietUntil.Store(&until)
+}
+
+// countTargets returns the number of targets in a state, apart from the lost master.
+func (h *search) countTargets(state func(*target) bool) (n int) {
 	for _, t := range h.targets {
-		if t.server != h.master && (state(h.standby.find(t.server)) || state(t.racer)) {
+		if t.server != h.master && state(t) {
 			n++
 		}
 	}
 	return n
+}
+
+// hasAskedEnough reports whether further questions would only add to those that an election awaits.
+func (h *search) hasAskedEnough() bool {
+	isPending := func(t *target) bool { return t.conn.isReady() && (h.besideLink || t.err != errSilent) }
+	return h.isCalm() && h.countTargets(isPending) >= max(2, len(h.advertised)/2)
 }
 
 // isBusy reports whether the cell is large or slow, and so gets one handshake at a time.
@@ -220,6 +247,8 @@ func (h *search) askIfDue(ctx context.Context, t *target) time.Duration {
 	if !t.isReferred {
 		if wait := time.Until(t.next); wait > 0 {
 			return wait
+		} else if !racesLink && h.hasAskedEnough() {
+			return time.Second
 		} else if t.round > 0 && c.isReady() && h.needsRedial(t) {
 			c = nil
 		} else if !racesLink && (t.turnAt.IsZero() || !c.isAccepted()) {
@@ -232,6 +261,9 @@ func (h *search) askIfDue(ctx context.Context, t *target) time.Duration {
 		}
 		t.question = &pb.FindMasterRequest{Cell: h.route.name, LostEpoch: h.epoch, CellId: h.cellID,
 			WaitMs: uint32(max(h.step(4*time.Second).Milliseconds()/2, 500))}
+		if h.isInCrowd() && !h.quietUntil.Load().IsZero() {
+			t.question.WaitMs = 2000 // A short wait serves only to detect a dead connection.
+		}
 	}
 	if !c.isAccepted() {
 		if c = h.open(t, racesLink && t.round == 0); c == nil {
@@ -268,6 +300,8 @@ func (h *search) raceIfDue(ctx context.Context, t *target) time.Duration {
 	case hasLease && h.needsRedial(t), !h.isBusy():
 	case t.racer != nil, newest.isInHandshake() && (h.isInCrowd() || !hasLease):
 		return h.step(time.Second) // A new one would start at the end of the same queue.
+	case !isNamed && h.isCalm() && time.Until(*h.quietUntil.Load()) > 0:
+		return time.Until(*h.quietUntil.Load())
 	case !isNamed:
 		if wait := h.gap(h.acceptedAt.Load(), h.count((*conn).isInHandshake)); wait > 0 {
 			return wait
@@ -287,15 +321,20 @@ func (h *search) open(t *target, isRacer bool) *conn {
 	if err != nil {
 		return nil
 	}
-	before := h.acceptedAt.Load()
+	before, began, isCalm := h.acceptedAt.Load(), time.Now(), h.isCalm()
 	yields, waits := h.isBusy() && t.server != h.named, isRacer && h.isInCrowd() && !h.forgotten
 	c.connectTimeout = func() time.Duration { return h.step(3 * time.Second) }
 	c.admit = func(ctx context.Context, isCapped bool) error {
 		now := time.Now()
+		headStart := recoveryTime
+		if isCalm && isCapped && now.Sub(began) > minStep { // An outage has just ended.
+			headStart = 4 * time.Second
+			h.beQuiet()
+		}
 		if !h.acceptedAt.CompareAndSwap(before, &now) && yields {
 			return errYielded
 		} else if waits && isCapped {
-			sleep(ctx, time.Until(h.bound(now, recoveryTime, 2)))
+			sleep(ctx, time.Until(h.bound(now, headStart, 2)))
 		}
 		return ctx.Err()
 	}
@@ -361,13 +400,15 @@ func (h *search) receive(r result) bool {
 		f.err = fail(ErrUnavailable, "it names the master %s: %v", h.named, cmp.Or(named.err, errAsked))
 		t.since = time.Now() // Otherwise the time for which it held the question counts as a pause.
 	}
-	h.latest[t.server] = f
+	if h.latest[t.server] = f; f.helps() {
+		h.beQuiet()
+	}
 
 	// A cell comes back within moments. If it does not, its clients must not keep it busy.
 	pause := 130 * time.Millisecond << min(t.round/8, 4)
 	if f.reply != nil && h.needsRedial(t) {
 		pause = max(pause/2, minStep)
-	} else if h.isInCrowd() && !h.isAwaited() {
+	} else if h.isCalm() {
 		pause = max(pause, min(max(h.returnWithin, time.Second), 8*time.Second)*3/2)
 	}
 	pause = h.step(pause)

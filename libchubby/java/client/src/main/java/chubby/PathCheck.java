@@ -8,6 +8,7 @@ import java.net.SocketAddress;
  * milliseconds of CPU time before it sends a packet, and then always starts a handshake.
  */
 final class PathCheck {
+    final long beganMs = Deadline.nowMs();
     /** When the server's machine accepted the connection, or -1. */
     volatile long passedMs = -1;
     volatile Throwable failure;

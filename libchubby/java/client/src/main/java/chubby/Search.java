@@ -118,6 +118,8 @@ final class Search extends Recoverable {
     private final long beganMs = Deadline.nowMs();
     private List<String> advertised;
     private long restUntilMs;
+    /** The latest sign that the network works, after which silence suggests a busy replica. */
+    private long workedMs = -1;
     private long choseMs;
     private int chosen;
     private Server master;
@@ -276,6 +278,10 @@ final class Search extends Recoverable {
                         && count(Server::isConnected) > 0;
     }
 
+    private boolean isCalmCrowd() {
+        return session.isInCrowd() && session.isCalm();
+    }
+
     private boolean isRaced(Server server) {
         return server.silent != null || session.isLinkedTo(server.address) && !server.isOwn;
     }
@@ -289,6 +295,15 @@ final class Search extends Recoverable {
 
     /** In a crowd, a silent connection gets time to recover, and standbys are raced in turn. */
     private long raceAtMs(Server server) {
+        PathCheck check = server.check;
+        if (check != null && Connection.isBackoffCapped
+                && (server.isUnreachable || check.passedMs - check.beganMs > 2 * AGAIN_MS)) {
+            workedMs = Math.max(workedMs, check.passedMs);
+        }
+        if (workedMs >= 0 && isRaced(server) && !server.wasNamed && isCalmCrowd()
+                && Deadline.nowMs() < endOfWait(workedMs, 2 * QUESTION_MS)) {
+            return endOfWait(workedMs, 2 * QUESTION_MS);
+        }
         if (server.check != null && isRaced(server)) {
             return endOfWait(Connection.isBackoffCapped ? server.check.passedMs : beganMs,
                     RECOVERY_MS);
@@ -402,6 +417,18 @@ final class Search extends Recoverable {
         return endpoint;
     }
 
+    /**
+     * The questions of a whole fleet arrive together after an outage, and would delay the election.
+     * Silent connections count only while the session's own is silent too.
+     */
+    private boolean hasAskedEnough() {
+        boolean isLinked = lostAddress != null && session.isLinkedTo(lostAddress);
+        return isCalmCrowd() && count(server -> server.isChosen && server.named == null
+                && advertised.contains(server.address) && !server.address.equals(lostAddress)
+                && (server.isConnected() || server.silent != null && isLinked))
+                >= Math.max(2, advertised.size() / 2) && session.leaseLeftMs() > 0;
+    }
+
     /** Adds a server to those that are asked, if it is time. Returns when to call it again. */
     private long choose(long now) {
         if (now < restUntilMs && session.isCalm()) {
@@ -416,6 +443,12 @@ final class Search extends Recoverable {
                 .allMatch(server -> server.attempts > 0 && !server.isOwn);
         if (now < choseMs + gapMs && !allFailed) {
             return choseMs + gapMs;
+        } else if (hasAskedEnough()) {
+            Server lost = servers.get(lostAddress);
+            if (lost != null && session.isLinkedTo(lostAddress)) {
+                lost.isChosen = true;
+            }
+            return Long.MAX_VALUE;
         }
         for (Server server : servers.values()) {
             if (!server.isChosen && (connected == null || server == connected)) {
@@ -513,7 +546,9 @@ final class Search extends Recoverable {
 
     private void ask(Server server) {
         Link link = server.link;
-        long limitMs = session.withinLease(QUESTION_MS + ANSWER_MS, 2);
+        // A short wait serves only to detect a dead connection, and this one has just answered.
+        long limitMs = server.isOwn && link.hasAnswered() && isCalmCrowd()
+                ? QUESTION_MS + ANSWER_MS : session.withinLease(QUESTION_MS + ANSWER_MS, 2);
         int heldMs = master == null ? (int) Math.min(QUESTION_MS, limitMs / 2) : 0;
         server.isAsked = true;
         server.dueMs = Deadline.nowMs() + (server.isUnproven ? limitMs * 3 / 4 : limitMs);
@@ -553,9 +588,8 @@ final class Search extends Recoverable {
     }
 
     private void note(Server server, Wire.Error trouble, boolean isOwn) {
-        boolean isCalmCrowd = session.isInCrowd() && session.isCalm();
         pause(server, Math.max(AGAIN_MS << Math.min(server.attempts++ / 4, 4),
-                isCalmCrowd ? Math.max(1000, Math.min(session.returnWithinMs, QUEUE_MS)) : 0));
+                isCalmCrowd() ? Math.max(1000, Math.min(session.returnWithinMs, QUEUE_MS)) : 0));
         server.isAsked = false;
         server.wasRedirected = false;
         server.isUnreachable = false;
@@ -580,6 +614,7 @@ final class Search extends Recoverable {
 
     private void answered(Server server, Link link, ServerEnvelope answer) {
         endRace(server, link);
+        workedMs = Deadline.nowMs();
         FindMasterReply found = answer.getFindMaster();
         server.isUnproven = false;
         server.cellId = answer.hasError() ? answer.getError().getCellId() : found.getCellId();
