@@ -213,8 +213,11 @@ void cell_link_free(struct cell_link *l)
 
 void cell_link_carry_out(struct cell_link *l, const struct session_action *a)
 {
+	struct reconnect_pace pace = session_pace(l->session);
+
 	/* A gateway stands for many clients, so its handshakes do not yield to a fleet. */
-	transport_user_pace(l->user, (struct reconnect_pace){session_lease_end(l->session), false});
+	pace.is_large_cell = false;
+	transport_user_pace(l->user, pace);
 	switch (a->kind) {
 	case SESSION_RACE:
 		transport_race(l->user, a->link);

@@ -36,7 +36,8 @@ bool crowd_is_there(const struct session *s)
 
 struct reconnect_pace session_pace(const struct session *s)
 {
-	return (struct reconnect_pace){s->lease_end_ns, crowd_is_there(s)};
+	return (struct reconnect_pace){s->lease_end_ns, crowd_is_there(s),
+				       server_may_be_balancer(s, &s->servers[s->link_server])};
 }
 
 int64_t crowd_bound_ns(const struct session *s, int64_t pause_ns)
@@ -110,7 +111,8 @@ int64_t crowd_dial_at_ns(const struct session *s)
 	    (!crowd_is_there(s) && handshakes < SLOW_HANDSHAKES &&
 	     !(is_attaching && reached > handshakes)))
 		return 0;
-	if (reached >= 2 && reached >= servers_member_count(s) / 2)
+	if (reached >= 2 && reached >= servers_member_count(s) / 2 &&
+	    (handshakes >= 2 || is_attaching))
 		return s->dialled_ns +
 		       (can_wait ? RETRY_MOST_NS
 				 : reconnect_bound_ns(DIAL_NEXT_SLOWLY_NS, s->lease_end_ns,

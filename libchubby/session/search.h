@@ -25,6 +25,7 @@ bool server_learn(struct session *s, struct bytes address, uint32_t *ret_server)
 enum contact server_contact(const struct session *s, const struct server *v);
 /* Whether the server names a master that accepts no connection from this client. */
 bool server_is_dead_end(const struct session *s, const struct server *v);
+bool server_may_be_balancer(const struct session *s, const struct server *v);
 bool server_needs_redial(const struct session *s, const struct server *v);
 bool server_keeps_name(const struct session *s, const struct server *v);
 uint32_t servers_member_count(const struct session *s);

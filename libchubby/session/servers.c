@@ -96,7 +96,7 @@ static bool is_socket(const struct server *v)
 }
 
 /* Whether each connection to this address may lead to another replica. */
-static bool may_be_balancer(const struct session *s, const struct server *v)
+bool server_may_be_balancer(const struct session *s, const struct server *v)
 {
 	return v < s->servers + s->given_count && !v->member && !is_socket(v) &&
 	       servers_member_count(s) > 1;
@@ -109,7 +109,7 @@ bool server_needs_redial(const struct session *s, const struct server *v)
 	const bool is_only = s->given_count == 1;
 	bool reaches_member = false;
 
-	if (!may_be_balancer(s, v))
+	if (!server_may_be_balancer(s, v))
 		return false;
 	for (uint32_t i = 0; i < s->server_count; i++)
 		reaches_member |= s->servers[i].member &&
@@ -125,9 +125,9 @@ static enum rank rank_of(const struct session *s, uint32_t server)
 {
 	const struct server *v = &s->servers[server];
 
-	if (server == s->link_server && !(s->given_count == 1 && may_be_balancer(s, v)))
+	if (server == s->link_server && !(s->given_count == 1 && server_may_be_balancer(s, v)))
 		return RANK_LOST;
-	if (server_is_dead_end(s, v) && may_be_balancer(s, &s->servers[0]))
+	if (server_is_dead_end(s, v) && server_may_be_balancer(s, &s->servers[0]))
 		return RANK_DEAD_END;
 	if (server_contact(s, v) == CONTACT_ESTABLISHED)
 		return RANK_CONNECTED;

@@ -251,7 +251,7 @@ static bool attempt_greet(struct transport *t, struct dial *d, struct attempt *a
 	return a->source.fd >= 0;
 }
 
-/* Whether a connected attempt must wait before its TLS handshake. Meanwhile no other begins. */
+/* Whether a connected attempt must wait before its handshake. Meanwhile no other begins. */
 static bool attempt_postpone(struct transport *t, struct dial *d, struct attempt *a, int64_t now_ns)
 {
 	int64_t at_ns;
@@ -289,7 +289,7 @@ static bool attempt_look(struct transport *t, struct dial *d, struct attempt *a,
 		attempt_fail(t, d, a, text);
 		return false;
 	}
-	if (!a->greeted && d->tls != NULL && attempt_postpone(t, d, a, now_ns))
+	if (!a->greeted && attempt_postpone(t, d, a, now_ns))
 		return false;
 	if (!a->greeted && (d->tls != NULL || d->found.count > 1) && !attempt_greet(t, d, a))
 		return false;

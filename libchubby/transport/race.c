@@ -100,9 +100,12 @@ void race_begin(struct connection *c, struct transport_user *u)
 int64_t race_handshake_at(const struct connection *c, int64_t reached_ns)
 {
 	const int64_t left_ns = c->pace.lease_end_ns - reached_ns;
+	const bool follows_outage = reached_ns - c->created_ns > RECONNECT_STEP_MIN_NS;
 	int64_t at_ns = reached_ns;
 
-	if (c->incumbent == NULL || !c->pace.is_large_cell)
+	/* Behind a balancer, the incumbent may be the only connection that leads to the master. */
+	if (c->incumbent == NULL ||
+	    !(c->pace.is_large_cell || (c->pace.may_use_balancer && follows_outage)))
 		return at_ns;
 	if (c->incumbent->is_backoff_capped)
 		at_ns += left_ns > 0 ? time_earlier(HEAD_START_NS, left_ns / 2) : HEAD_START_NS;

@@ -22,6 +22,7 @@ enum contact {
 struct reconnect_pace {
 	int64_t lease_end_ns; /* 0: there has been no lease */
 	bool is_large_cell;
+	bool may_use_balancer; /* a new connection may lead to another replica than the link's */
 };
 
 /* Limits a wait to one step, which is a quarter of the remaining lease. Without a lease, it returns
