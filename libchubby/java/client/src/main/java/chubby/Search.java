@@ -120,6 +120,8 @@ final class Search extends Recoverable {
     private long restUntilMs;
     /** The latest sign that the network works, after which silence suggests a busy replica. */
     private long workedMs = -1;
+    /** Whether the session still had its link to the lost master at the last look. */
+    private boolean wasLinked;
     private long choseMs;
     private int chosen;
     private Server master;
@@ -225,9 +227,15 @@ final class Search extends Recoverable {
             session.adopt(link, reply);
             return -1;
         }
+        boolean isLinked = lostAddress != null && session.isLinkedTo(lostAddress);
+        if (wasLinked && !isLinked) {
+            // The silent link has ended, so its packets arrive again.
+            workedMs = now;
+        }
+        wasLinked = isLinked;
         judge();
         servers.values().forEach(this::takeStandby);
-        long wakeMs = Math.min(now + LOOK_MS, master != null ? surveyUntilMs : choose(now));
+        long wakeMs = Math.min(now + lookMs(), master != null ? surveyUntilMs : choose(now));
         next = null;
         for (Server server : servers.values()) {
             if (server.isChosen && server != master) {
@@ -251,7 +259,7 @@ final class Search extends Recoverable {
         if (server.check != null && server.check.failure != null) {
             ended(server, Link.error(Wire.Code.UNAVAILABLE, server.check.failure.toString()));
         } else if (server.isConnecting() && !server.connectTimeout.isDone()) {
-            return now + LOOK_MS;
+            return now + lookMs();
         } else if (server.isConnecting() || server.isAsked && server.dueMs <= now) {
             return judgeSilence(server, now);
         } else if (server.dueMs <= now && server.link == null) {
@@ -282,6 +290,15 @@ final class Search extends Recoverable {
         return session.isInCrowd() && session.isCalm();
     }
 
+    /** Each look costs several thread switches, which add up in a fleet. */
+    private long lookMs() {
+        return isCalmCrowd() ? 3 * LOOK_MS : LOOK_MS;
+    }
+
+    private boolean isQuiet() {
+        return workedMs >= 0 && Deadline.nowMs() < endOfWait(workedMs, 2 * QUESTION_MS);
+    }
+
     private boolean isRaced(Server server) {
         return server.silent != null || session.isLinkedTo(server.address) && !server.isOwn;
     }
@@ -300,8 +317,7 @@ final class Search extends Recoverable {
                 && (server.isUnreachable || check.passedMs - check.beganMs > 2 * AGAIN_MS)) {
             workedMs = Math.max(workedMs, check.passedMs);
         }
-        if (workedMs >= 0 && isRaced(server) && !server.wasNamed && isCalmCrowd()
-                && Deadline.nowMs() < endOfWait(workedMs, 2 * QUESTION_MS)) {
+        if (isQuiet() && isRaced(server) && !server.wasNamed && isCalmCrowd()) {
             return endOfWait(workedMs, 2 * QUESTION_MS);
         }
         if (server.check != null && isRaced(server)) {
@@ -368,7 +384,7 @@ final class Search extends Recoverable {
                 && isLargeOrSlow() && !(hasLease && needsRedial(server))) {
             // A new connection would only go to the end of the server's queue.
             session.troubles.put(server.address, "no answer");
-            return now + LOOK_MS;
+            return now + lookMs();
         }
         boolean isUnreachable = server.isConnecting();
         if (server.silent == null && server.isEstablished() && (hasLease || server.isUnproven)) {
@@ -419,13 +435,12 @@ final class Search extends Recoverable {
 
     /**
      * The questions of a whole fleet arrive together after an outage, and would delay the election.
-     * Silent connections count only while the session's own is silent too.
+     * Silent connections count only while the session's own is silent too, or has just been.
      */
     private boolean hasAskedEnough() {
-        boolean isLinked = lostAddress != null && session.isLinkedTo(lostAddress);
         return isCalmCrowd() && count(server -> server.isChosen && server.named == null
                 && advertised.contains(server.address) && !server.address.equals(lostAddress)
-                && (server.isConnected() || server.silent != null && isLinked))
+                && (server.isConnected() || server.silent != null && (wasLinked || isQuiet())))
                 >= Math.max(2, advertised.size() / 2) && session.leaseLeftMs() > 0;
     }
 
@@ -445,7 +460,7 @@ final class Search extends Recoverable {
             return choseMs + gapMs;
         } else if (hasAskedEnough()) {
             Server lost = servers.get(lostAddress);
-            if (lost != null && session.isLinkedTo(lostAddress)) {
+            if (lost != null && wasLinked) {
                 lost.isChosen = true;
             }
             return Long.MAX_VALUE;
