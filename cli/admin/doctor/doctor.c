@@ -409,7 +409,7 @@ static void look_at_files(const struct diagnosis *p, const struct asked *a, stru
 		     most);
 	else if (most > 0 && most < FILES_FEW)
 		find(f, VERDICT_NOTE, "open files",
-		     "raise LimitNOFILE, or `ulimit -n`: each client takes one",
+		     "raise LimitNOFILE, or `ulimit -n`: each client takes one, or three with TLS",
 		     "replica %" PRIu32 " may open %" PRIu32, id, most);
 }
 
