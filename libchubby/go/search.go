@@ -185,8 +185,10 @@ func (h *search) hasAskedEnough() bool {
 }
 
 // isBusy reports whether the cell is large or slow, and so gets one handshake at a time.
-func (h *search) isBusy() bool {
-	return h.isInCrowd() || h.count((*conn).isInHandshake) >= 3 ||
+func (h *search) isBusy() bool { return h.isInCrowd() || h.isSlow() }
+
+func (h *search) isSlow() bool {
+	return h.count((*conn).isInHandshake) >= 3 ||
 		h.standby.find(h.named).isInHandshake() && h.count((*conn).isReady) > 0
 }
 
@@ -210,7 +212,7 @@ func (h *search) gap(since *time.Time, attempts int) time.Duration {
 	if h.isAwaited() {
 		one, several = 500*time.Millisecond, 2*time.Second
 	}
-	if attempts >= max(2, len(h.advertised)/2) {
+	if attempts >= max(2, len(h.advertised)/2) && h.isSlow() {
 		return several - time.Since(*since)
 	}
 	return time.Until(h.bound(*since, one, 2))

@@ -112,7 +112,7 @@ int64_t crowd_dial_at_ns(const struct session *s)
 	     !(is_attaching && reached > handshakes)))
 		return 0;
 	if (reached >= 2 && reached >= servers_member_count(s) / 2 &&
-	    (handshakes >= 2 || is_attaching))
+	    (handshakes >= SLOW_HANDSHAKES || is_attaching))
 		return s->dialled_ns +
 		       (can_wait ? RETRY_MOST_NS
 				 : reconnect_bound_ns(DIAL_NEXT_SLOWLY_NS, s->lease_end_ns,

@@ -356,8 +356,7 @@ void session_trouble(const struct session *s, char *text, size_t size_bytes)
 			 "to the table of cells",
 			 (int)s->config.cell.size, (const char *)s->config.cell.data);
 	else if (s->no_room[0] != '\0')
-		snprintf(text, size_bytes,
-			 "no master accepts a new session: %s; run `chubby status`", s->no_room);
+		snprintf(text, size_bytes, "no master accepts a new session: %s", s->no_room);
 	else if (s->probe.confirmed && s->id.n == 0)
 		snprintf(text, size_bytes,
 			 "the master at %.100s did not complete the request in time: run `chubby "

@@ -16,7 +16,8 @@
 
 /* Once the network works again, both ends of the incumbent retransmit within this time. */
 #define HEAD_START_NS ((TCP_BACKOFF_CAP_MS + 250) * NS_PER_MS)
-/* The time that a replica gets for its answer after an outage. */
+/* The time that a replica gets for its answer after an outage, if the lease allows. Its own
+ * direction may still be in TCP's backoff. */
 #define RECOVERY_NS (3 * NS_PER_S)
 #define HANDSHAKE_MIN_NS (1 * NS_PER_S)
 /* How long one challenger of a large cell keeps the others waiting, if the lease allows. */
@@ -37,8 +38,8 @@ static bool has_unacknowledged(const struct connection *c)
 }
 
 /* A replica holds a question until there is a master, so after an outage only TCP's acknowledgement
- * shows that the connection works. A prompt acknowledgement proves nothing: it may come from a proxy
- * that has lost the replica. */
+ * shows that the connection works. A prompt acknowledgement proves nothing: it may come from a
+ * proxy that has lost the replica. */
 bool race_has_recovered(const struct connection *c)
 {
 	return c->was_stalled && c->pace.is_large_cell && !has_unacknowledged(c);
@@ -83,7 +84,9 @@ void race_begin(struct connection *c, struct transport_user *u)
 	const int64_t now_ns = clock_now_ns();
 
 	if (race_call_off(c) ||
-	    (c->heard_ns < c->recovered_ns && now_ns < c->recovered_ns + RECOVERY_NS))
+	    (c->heard_ns < c->recovered_ns &&
+	     now_ns < c->recovered_ns + reconnect_bound_ns(RECOVERY_NS, u->pace.lease_end_ns,
+							   c->recovered_ns)))
 		return;
 	c->is_silent = true;
 	c->was_stalled = has_unacknowledged(c);
@@ -100,7 +103,8 @@ void race_begin(struct connection *c, struct transport_user *u)
 int64_t race_handshake_at(const struct connection *c, int64_t reached_ns)
 {
 	const int64_t left_ns = c->pace.lease_end_ns - reached_ns;
-	const bool follows_outage = reached_ns - c->created_ns > RECONNECT_STEP_MIN_NS;
+	const bool follows_outage = c->incumbent != NULL && c->incumbent->was_stalled &&
+				    reached_ns - c->incumbent->sent_ns > HEAD_START_NS;
 	int64_t at_ns = reached_ns;
 
 	/* Behind a balancer, the incumbent may be the only connection that leads to the master. */

@@ -129,7 +129,7 @@ static enum contact in_handshake_if_asked(const void *context, const char *addre
 	return s->servers[address[0] - 'a'].question != 0 ? CONTACT_HANDSHAKE : CONTACT_NONE;
 }
 
-/* A frozen replica costs half of the lease. A second silent one means that the cell is slow. */
+/* A frozen replica costs half of the lease. A third silent one means that the cell is slow. */
 static void one_handshake_at_a_time(void **state)
 {
 	struct client c;
@@ -143,6 +143,8 @@ static void one_handshake_at_a_time(void **state)
 	assert_in_range(until_asked(&c), half, half + 200 * MS);
 	assert_int_equal(count_of(&c, SESSION_ASK), 1);
 	assert_string_not_equal(session_server(c.s, find(&c, SESSION_ASK)->server), "c:3");
+	look(&c);
+	assert_in_range(until_asked(&c), half / 2 - 100 * MS, half / 2 + 200 * MS);
 	look(&c);
 	assert_true(until_asked(&c) >= 8 * NS_PER_S);
 	end(&c);
