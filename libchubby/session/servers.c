@@ -137,7 +137,7 @@ static enum rank rank_of(const struct session *s, uint32_t server)
 /* Orders the servers by rank, and randomly within each rank. */
 void servers_shuffle(struct session *s, uint32_t order[SESSION_SERVERS_MAX])
 {
-	enum rank ranks[SESSION_SERVERS_MAX];
+	enum rank ranks[SESSION_SERVERS_MAX] = {0};
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < s->server_count; i++)
