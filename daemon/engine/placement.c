@@ -123,7 +123,7 @@ static void applied_sample(struct engine *e, int64_t now_ns)
 	s->sampled_ns = now_ns;
 }
 
-/* What a slow master knows about a follower can be as old as its extended lease. */
+/* A slow master's knowledge of a follower can be as old as its extended lease. */
 static bool is_fit(const struct engine *e, const struct engine_peer *p, int64_t now_ns)
 {
 	const struct slot sampled = e->placement.applied[0], told = e->told_applied[0];

@@ -25,7 +25,7 @@
 #define PAUSE_MOST_WITH_CALL_NS (1 * NS_PER_S)
 /* Leaves several attempts at each replica within the grace period. */
 #define RETRY_MOST_NS (8 * NS_PER_S)
-/* So many unanswered handshakes mean a slow cell, and not a few frozen replicas. */
+/* A cell counts as slow at this number of unanswered handshakes. */
 #define SLOW_HANDSHAKES 3u
 #define DIAL_NEXT_SLOWLY_NS (2 * NS_PER_S)
 

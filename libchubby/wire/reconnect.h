@@ -18,7 +18,7 @@ enum contact {
 	CONTACT_ESTABLISHED,
 };
 
-/* What determines how urgently a session reconnects. */
+/* These values determine how urgently a session reconnects. */
 struct reconnect_pace {
 	int64_t lease_end_ns; /* 0: there has been no lease */
 	bool is_large_cell;

@@ -305,7 +305,7 @@ static uint64_t kept_for_sessions(const struct descriptors *d, uint32_t limit)
 {
 	if (d->returned >= d->expected || clock_now_ns() >= d->expected_until_ns)
 		return 0;
-	/* So many sessions must share connections, and the standbys show that those are few. */
+	/* The sessions exceed the limit but have few standbys, so they must share connections. */
 	if (d->expected * d->each > client_share(limit) && d->used < client_share(limit) / 2)
 		return 0;
 	return (d->expected - d->returned) * d->each;
