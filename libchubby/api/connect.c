@@ -510,6 +510,11 @@ const char *operator_trouble(const struct chubby *cell)
 	return atomic_load(&cell->expired) ? cell->end_message : shortage_message(cell->shortage);
 }
 
+bool operator_awaits_server(const struct chubby *cell)
+{
+	return atomic_load(&cell->awaits_server);
+}
+
 int64_t chubby_session_lease_left_ms(const struct chubby *cell)
 {
 	int64_t until_ns = atomic_load(&cell->safe_until_ns), now_ns = clock_now_ns();

@@ -121,6 +121,7 @@ struct chubby {
 	char end_message[CALL_MESSAGE_BYTES]; /* written once, before the next one is set */
 	atomic_bool expired;                  /* no lock is held any more */
 	_Atomic enum shortage shortage;       /* see session_shortage() */
+	atomic_bool awaits_server;            /* see session_awaits_server() */
 	atomic_uint_fast64_t last_handle_number;
 
 	pthread_mutex_t users_mutex; /* guards the members of this group */

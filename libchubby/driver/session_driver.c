@@ -186,6 +186,8 @@ static void publish(struct chubby *cell)
 		atomic_store(&cell->has_name_prefix, true);
 	atomic_store(&cell->safe_until_ns, safe ? session_lease_end(cell->session) : 0);
 	atomic_store(&cell->session_number, session_identity(cell->session).n);
+	atomic_store_explicit(&cell->awaits_server, session_awaits_server(cell->session),
+			      memory_order_relaxed);
 	refusal_publish(cell);
 }
 

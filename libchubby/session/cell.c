@@ -370,6 +370,20 @@ static struct survey_question *question_find(const struct session *s, uint64_t i
 	return NULL;
 }
 
+/* If the master has answered at an alias, the link uses that connection instead of a new one. */
+static void survey_note_alias(struct session *s, uint32_t server, const struct reply *r)
+{
+	struct server *v = &s->servers[server];
+	const struct server *master = &s->servers[s->survey->master];
+
+	if (r->error != ERROR_OK || r->kind != MESSAGE_FIND_MASTER || !r->find_master.self ||
+	    !newcomer_saves_handshakes(s) || !server_keeps_name(s, v) ||
+	    !bytes_equal(r->find_master.address, bytes_of_text(master->address)))
+		return;
+	v->replica = s->survey->master;
+	s->survey->master = server;
+}
+
 bool survey_answer(struct session *s, uint64_t question, const struct reply *r)
 {
 	struct survey_question *q = question != 0 ? question_find(s, question) : NULL;
@@ -397,8 +411,10 @@ bool survey_answer(struct session *s, uint64_t question, const struct reply *r)
 	}
 	if (v->cell_id.known) {
 		v->own = true;
-		if (q->place == 0)
+		if (q->place == 0) {
 			survey_places(s, q->server);
+			survey_note_alias(s, q->server, r);
+		}
 	}
 	if (s->survey->open == 0)
 		survey_end(s);

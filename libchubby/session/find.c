@@ -10,6 +10,10 @@
 
 #define ASKED_AT_ONCE 2u
 #define ASK_NEXT_NS (200 * NS_PER_MS)
+/* A newcomer with TLS delays its second question, so that a nearby replica can answer the first.
+ * This is the cost of a frozen replica. A longer round trip hides the delay, because the second
+ * connection is still ready when the first answer arrives. */
+#define HEDGE_NS (15 * NS_PER_MS)
 /* Pauses before a question is asked again: short at first, since a cell comes back within
  * moments, then longer and longer. If thousands of clients went on asking at the same pace, a
  * slow cell could answer none of them. */
@@ -92,6 +96,8 @@ void find_begin(struct session *s)
 			v->ask_at_ns += crowd_ask_after_ns(s, asked);
 		else if (asked >= ASKED_AT_ONCE)
 			v->ask_at_ns += ASK_NEXT_NS * (asked - ASKED_AT_ONCE + 1);
+		else if (asked > 0 && newcomer_saves_handshakes(s))
+			v->ask_at_ns += HEDGE_NS;
 		asked++;
 	}
 	find_tick(s);
@@ -122,7 +128,9 @@ static int64_t question_hold_ns(const struct session *s, const struct server *v)
 /* Postpones a question that would add to the handshakes or questions in progress without need. */
 static bool question_postpone(struct session *s, struct server *v)
 {
-	int64_t at_ns = server_contact(s, v) == CONTACT_NONE ? crowd_dial_at_ns(s) : 0;
+	int64_t at_ns = server_contact(s, v) == CONTACT_NONE
+				? time_later(crowd_dial_at_ns(s), newcomer_dial_at_ns(s))
+				: 0;
 
 	if (crowd_has_asked_enough(s))
 		at_ns = TIME_NEVER;
@@ -225,6 +233,7 @@ static void master_named(struct session *s, struct server *teller, uint32_t mast
 		int64_t pause_ns = crowd_bound_ns(s, doubled_ns(AGAIN_NS, s->named_again++) +
 							     crowd_queue_ns(s, s->now_ns));
 
+		pause_ns = time_later(pause_ns, newcomer_ask_again_ns(s));
 		teller->ask_at_ns = s->now_ns + rng_between(&s->rng, pause_ns / 2, pause_ns);
 		return;
 	}
@@ -239,6 +248,17 @@ static void master_named(struct session *s, struct server *teller, uint32_t mast
 	}
 	if (survey_passed(s, teller, master, r))
 		link_open(s, master);
+}
+
+static void question_end(struct session *s, struct server *v, bool answered, enum error e)
+{
+	v->question = 0;
+	v->tried = true;
+	v->timed_out = !answered &&
+		       (e == ERROR_DEADLINE_EXCEEDED || server_contact(s, v) == CONTACT_HANDSHAKE);
+	v->referral = NULL;
+	v->named_ns = s->now_ns;
+	trial_note(&s->trials.of[v - s->servers], s->now_ns, answered, e);
 }
 
 void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool answered,
@@ -257,11 +277,7 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 	}
 	if (v == NULL)
 		return;
-	v->question = 0;
-	v->tried = true;
-	v->referral = NULL;
-	v->named_ns = now_ns;
-	trial_note(&s->trials.of[v - s->servers], now_ns, answered, r->error);
+	question_end(s, v, answered, r->error);
 	other = answered && cell_is_other(s, v, r);
 	if ((other || !answered) && cell_ends(s))
 		return;
@@ -344,12 +360,24 @@ const char *session_refusal(const struct session *s)
 										   : NULL;
 }
 
+static bool is_any_distrusted(const struct session *s)
+{
+	for (uint32_t i = 0; i < s->server_count; i++) {
+		if (s->trials.of[i].distrusted || s->trials.of[i].shut_ns != 0)
+			return true;
+	}
+	return false;
+}
+
 void session_trouble(const struct session *s, char *text, size_t size_bytes)
 {
-	char mixed[TRIALS_TROUBLE_BYTES];
+	char mixed[TRIALS_TROUBLE_BYTES], slow[TRIALS_TROUBLE_BYTES];
 	const bool is_mixed = !s->wanted.known && cell_trouble(s, mixed, sizeof(mixed));
 	const char *cause = is_mixed ? mixed : s->cells_trouble;
 
+	/* A rejected certificate is a more likely cause than another server's silence. */
+	if (cause[0] == '\0' && !is_any_distrusted(s) && newcomer_explain(s, slow, sizeof(slow)))
+		cause = slow;
 	if (s->given_count == 0)
 		snprintf(text, size_bytes,
 			 "DNS gave no answer for cell %.*s in time: try again, or add its servers "

@@ -54,6 +54,18 @@ int64_t crowd_retry_ns(const struct session *s);
 bool crowd_is_left(const struct session *s);
 void crowd_leave(struct session *s);
 
+/* ---- newcomer.c ---- */
+/* Whether the client uses TLS, and has no session yet. */
+bool newcomer_saves_handshakes(const struct session *s);
+/* See struct reconnect_pace. */
+bool newcomer_keeps_handshake(const struct session *s);
+/* Returns the earliest time at which a question may open another connection. */
+int64_t newcomer_dial_at_ns(const struct session *s);
+/* Returns the least pause before a server that still names the slow master is asked again. */
+int64_t newcomer_ask_again_ns(const struct session *s);
+/* Writes the cause for a person if session_awaits_server(), and returns whether it has. */
+bool newcomer_explain(const struct session *s, char *text, size_t size_bytes);
+
 /* ---- standby.c ---- */
 /* Whether the session may hold or await a lock, or keep an ephemeral node. */
 bool session_is_holder(const struct session *s);

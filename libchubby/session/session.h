@@ -305,6 +305,9 @@ enum shortage session_shortage(const struct session *s);
 /* Returns why a certificate was rejected, if that has happened since an established session lost
  * its link; otherwise NULL. The text is valid until the next input. */
 const char *session_refusal(const struct session *s);
+/* Whether the session cannot begin because a server has accepted its connection, but has not
+ * responded yet. If that lasts, the cell is probably overloaded. */
+bool session_awaits_server(const struct session *s);
 /* Writes for a person why no master was found. */
 void session_trouble(const struct session *s, char *text, size_t size_bytes);
 

@@ -5,6 +5,7 @@
  *   find.c       finds the master
  *   servers.c    ... among the known addresses
  *   crowd.c      ... while thousands of clients do the same
+ *   newcomer.c   ... before there is a session
  *   cell.c       ... and its cell
  *   standby.c    ... without a handshake
  *   link.c       the link to the master: KeepAlives, and the lease
@@ -148,6 +149,7 @@ struct server {
 	int64_t avoid_until_ns; /* as a master: a link to it was lost or refused a moment ago */
 	int64_t named_ns;       /* when it last answered, or a server named it */
 	bool tried;
+	bool timed_out;         /* it accepted the connection of its latest question, but no more */
 	uint32_t vain;          /* number of its latest questions that led to nothing */
 	struct cell_id cell_id; /* as it said in this search for a master */
 	bool own;               /* the server belongs, or belonged, to the session's cell */

@@ -34,6 +34,9 @@
  * to the next one at the same time, and it does one handshake after the other. A client that
  * hung up and connected again would wait from the beginning. */
 #define GREETING_NS (20 * NS_PER_S)
+/* A client without a lease waits longer, because the server's timeout does not run while the
+ * connection is in its listen queue. */
+#define NEWCOMER_GREETING_NS (60 * NS_PER_S)
 /* Most connections to one address that wait for the first word. A load balancer may have chosen
  * a server that stands still, and may choose another one the second time. */
 #define GREETINGS_MAX 2u
@@ -113,10 +116,13 @@ void connection_doubt(struct connection *c, const struct transport_user *u)
 {
 	bool greets = awaits_greeting(c);
 	int64_t since_ns = c->heard_ns != 0 ? c->heard_ns : c->connected_ns;
+	/* After a slow handshake, a slow answer is no sign of a broken connection either. */
+	const bool is_queued = u->pace.keeps_handshake && (greets || c->doubted) &&
+			       clock_now_ns() - c->created_ns < NEWCOMER_GREETING_NS;
 
 	if (!greets && u->pace.lease_end_ns != 0)
 		c->is_silent = true;
-	else if (!greets || clock_now_ns() - since_ns >= GREETING_NS)
+	else if (!is_queued && (!greets || clock_now_ns() - since_ns >= GREETING_NS))
 		c->retired = true;
 	else
 		c->doubted = true;
@@ -222,7 +228,7 @@ struct connection *connection_to(struct transport_user *u, const char *address, 
 		doubted = doubted != NULL ? doubted : c; /* the first one has waited longest */
 		greetings++;
 	}
-	return greetings >= (u->pace.is_large_cell ? 1 : GREETINGS_MAX)
+	return greetings >= (u->pace.is_large_cell || u->pace.keeps_handshake ? 1 : GREETINGS_MAX)
 		       ? doubted
 		       : connection_new(u, address, place);
 }

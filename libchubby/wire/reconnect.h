@@ -23,6 +23,7 @@ struct reconnect_pace {
 	int64_t lease_end_ns; /* 0: there has been no lease */
 	bool is_large_cell;
 	bool may_use_balancer; /* a new connection may lead to another replica than the link's */
+	bool keeps_handshake;  /* a new connection would only join the end of the same queue */
 };
 
 /* Limits a wait to one step, which is a quarter of the remaining lease. Without a lease, it returns
