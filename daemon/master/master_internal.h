@@ -66,6 +66,7 @@ struct lease {
 	bool may_be_late;  /* it gets extra time while clients queue for this master */
 	bool polls;        /* its last KeepAlive asked for an immediate answer */
 	bool is_relaxed;   /* its held KeepAlive is timed for a session that holds nothing */
+	uint8_t phase;     /* a hash of its client's address and port: see keepalive_due_ns() */
 	bool is_guest;
 	bool is_gateway;       /* it has sent this master a Renew */
 	uint64_t gateway_root; /* the instance that its latest Renew named */

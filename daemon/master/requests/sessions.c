@@ -99,6 +99,7 @@ void keepalive_request(struct master *m, struct inbound *in)
 	if (l->polls && in->r->keep_alive.immediate)
 		m->reachability.polls_due_ns = time_later(m->reachability.polls_due_ns,
 							  in->at->now_ns + l->granted_ns / 4);
+	l->phase = (uint8_t)bytes_hash(in->r->from);
 	l->polls = in->r->keep_alive.immediate;
 	silent_remove(&m->sessions, l);
 	/* If the end of the session is on its way into the log, that will answer the KeepAlive. If

@@ -21,6 +21,9 @@
 #define REST_MAX_NS (250 * NS_PER_MS)
 /* A KeepAlive that found the master without its lease is answered this long after it is back. */
 #define REGAINED_NS (10 * NS_PER_MS)
+/* The KeepAlive grid has a phase for this many sessions, of which a seventh are due at a time. */
+#define PHASE_SESSIONS 128
+#define PHASES_MAX 64
 
 int64_t session_clock_at(const struct master *m, const struct moment *at)
 {
@@ -311,10 +314,21 @@ void lease_extend_backdated(struct master *m, struct lease *l, int64_t backdate_
 		lease_set(m, l, left_ns);
 }
 
+/* Returns by how much the grid of a session's connection is shifted. */
+static int64_t grid_shift_ns(const struct master *m, const struct lease *l, int64_t grid_ns)
+{
+	uint32_t phases = 1;
+
+	while (phases < PHASES_MAX && own_session_count(m) > (uint64_t)phases * PHASE_SESSIONS)
+		phases *= 2;
+	return grid_ns / phases * (l->phase % phases);
+}
+
 /*
- * The time is rounded down to a grid that all sessions share, a 32nd of the lease at most. What is
- * due together costs one turn of the loop, and sessions that share a stream get it in one message.
- * They answer together, too.
+ * The time is rounded down to a grid, a 32nd of the lease at most. KeepAlives that are due together
+ * cost one turn of the loop, and sessions that share a connection get them in one message. A large
+ * cell spreads its connections over several phases of the grid, because other requests would
+ * otherwise wait behind a burst of hundreds of renewals.
  */
 int64_t keepalive_due_ns(const struct master *m, struct lease *l)
 {
@@ -324,7 +338,7 @@ int64_t keepalive_due_ns(const struct master *m, struct lease *l)
 	at_ns = l->deadline_ns - l->granted_ns + renewal_interval_ns(l->granted_ns, !l->is_relaxed);
 	while (grid_ns > l->granted_ns / 32 && grid_ns > NS_PER_MS)
 		grid_ns /= 2;
-	return at_ns - at_ns % grid_ns;
+	return at_ns - (at_ns + grid_shift_ns(m, l, grid_ns)) % grid_ns;
 }
 
 void keepalive_review(struct master *m, struct session_id session)
