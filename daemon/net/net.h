@@ -247,7 +247,7 @@ struct net_counters {
 	uint64_t active_connections, active_connections_limit, idle_closed, newcomers_refused;
 	/* The next five are about clients over TLS, and 0 without it. */
 	uint64_t tls_connections; /* that are open now */
-	uint64_t tls_handshakes, tls_failed_handshakes;
+	uint64_t tls_handshakes, tls_failed_handshakes, tls_verifications;
 	uint64_t tls_slowed; /* times that a client was over its rate */
 	uint64_t tls_closed; /* connections of clients that had too many, or only reset streams */
 };

@@ -242,13 +242,14 @@ enum error server_open(struct net *n, const struct net_config *config, char **re
 	bool beyond_loopback = config->insecure_plaintext_beyond_loopback;
 	bool clients_anywhere = beyond_loopback || config->tls != NULL;
 	bool peers_anywhere = beyond_loopback || config->tls_peer != NULL;
-	const struct tls_callbacks callbacks = {n, client_opened, client_identified,
-						client_has_room, client_make_room};
+	struct tls_callbacks callbacks = {
+		n, client_opened, client_identified, client_has_room, client_make_room, NULL};
 	enum error e = connections_open(n, config, ret_trouble);
 
 	if (e != ERROR_OK)
 		return e;
 	n->client_server = mem_zalloc(sizeof(*n->client_server));
+	callbacks.load = &n->client_server->load;
 	n->client_server->has_identities = config->tls != NULL || config->listen_unix != NULL;
 	n->peer_server = mem_zalloc(sizeof(*n->peer_server));
 	n->methods = mem_zalloc(sizeof(*n->methods));
@@ -258,7 +259,8 @@ enum error server_open(struct net *n, const struct net_config *config, char **re
 		n->client_server->tls = tls_acceptor_new(n->tls, config->tls_refuse_in_handshake,
 							 &callbacks);
 	if (config->tls == NULL || config->listen_unix != NULL)
-		n->client_server->plain = plain_acceptor_new(n->connections, n->descriptors);
+		n->client_server->plain = plain_acceptor_new(n->connections, n->descriptors,
+							     callbacks.load);
 	e = server_listen(n, n->client_server, "clients", config->listen_client, clients_anywhere,
 			  ret_trouble);
 	if (e == ERROR_OK)
@@ -375,20 +377,22 @@ int64_t server_watch(struct net *n, int64_t now_ns)
 
 void server_expect_event(const struct net *n, int64_t at_ns)
 {
-	if (n->client_server != NULL && n->client_server->plain != NULL)
-		plain_acceptor_due(n->client_server->plain, at_ns);
+	if (n->client_server != NULL)
+		atomic_store(&n->client_server->load.due_ns, at_ns);
 }
 
 void net_busy_set(struct net *n, bool busy)
 {
-	if (n->client_server->plain != NULL)
-		plain_acceptor_busy(n->client_server->plain, busy);
+	atomic_store(&n->client_server->load.is_busy, busy);
 }
 
+/* With TLS, the plain acceptor serves only the UNIX socket, which has no queue. */
 int64_t net_clients_wait_since(const struct net *n)
 {
-	return n->client_server->plain != NULL ? plain_acceptor_waits_since(n->client_server->plain)
-					       : 0;
+	const struct server *s = n->client_server;
+
+	return s->tls != NULL ? tls_acceptor_waits_since(s->tls)
+			      : plain_acceptor_waits_since(s->plain);
 }
 
 void net_sessions_expect(struct net *n, uint64_t sessions)
@@ -410,6 +414,7 @@ void server_count_tls(const struct net *n, struct net_counters *counters)
 	counters->tls_connections = tls.connections;
 	counters->tls_handshakes = tls.handshakes;
 	counters->tls_failed_handshakes = tls.failed_handshakes;
+	counters->tls_verifications = tls.verifications;
 	counters->tls_slowed = tls.slowed;
 	counters->tls_closed = tls.closed;
 }

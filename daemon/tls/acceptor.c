@@ -12,8 +12,11 @@
 
 #define EVENTS_AT_ONCE 256
 #define ACCEPTS_AT_ONCE 32
-/* Handshakes between two looks at open connections. */
-#define HANDSHAKES_AT_ONCE 1
+/* Between two rounds of the established connections, one step verifies certificates again and
+ * advances handshakes for these times. A busy replica still takes a step in every interval. */
+#define STEP_VERIFICATIONS_NS (2 * NS_PER_MS)
+#define STEP_HANDSHAKES_NS (250 * NS_PER_US)
+#define BUSY_STEP_EVERY_NS (5 * NS_PER_MS)
 /* When the daemon ends: time for answers that gRPC has given. */
 #define ENDING_TIMEOUT_NS NS_PER_S
 #define SWEEP_EVERY_NS NS_PER_S
@@ -132,21 +135,38 @@ static void sweep(struct tls_acceptor *a, int64_t now_ns)
 	(void)has_room(a); /* updates the count of pending connections */
 }
 
-/* Gives a turn to those that stand in the queue now, at most `most`. */
-static void give_turns(struct tls_acceptor *a, enum connection_queue queue, uint32_t most,
+/* Gives a turn to those that stand in the queue now, until the time is used up. */
+static void give_turns(struct tls_acceptor *a, enum connection_queue queue, int64_t until_ns,
 		       int64_t now_ns)
 {
 	const struct tls_connection *last = a->queues[queue] != NULL ? a->queues[queue]->queue_prev
 								     : NULL;
 	bool more = last != NULL;
 
-	for (uint32_t i = 0; i < most && more && a->queues[queue] != NULL; i++) {
+	while (more && a->queues[queue] != NULL) {
 		struct tls_connection *c = a->queues[queue];
 
 		more = c != last;
 		tls_connection_unqueue(a, c);
 		tls_connection_turn(a, c, now_ns);
+		more = more && (until_ns == TIME_NEVER || clock_now_ns() < until_ns);
 	}
+}
+
+static bool needs_spare_time(const struct tls_acceptor *a)
+{
+	return a->queues[QUEUE_UNVERIFIED] != NULL || a->queues[QUEUE_OTHERS] != NULL;
+}
+
+static void use_spare_time(struct tls_acceptor *a, int64_t now_ns)
+{
+	if (needs_spare_time(a) && spare_time_allows(&a->spare, now_ns)) {
+		spare_time_take(&a->spare, now_ns);
+		give_turns(a, QUEUE_UNVERIFIED, clock_now_ns() + STEP_VERIFICATIONS_NS, now_ns);
+		give_turns(a, QUEUE_OTHERS, clock_now_ns() + STEP_HANDSHAKES_NS, now_ns);
+	}
+	if (needs_spare_time(a) != (atomic_load(&a->waits_ns) != 0))
+		atomic_store(&a->waits_ns, needs_spare_time(a) ? now_ns : 0);
 }
 
 static int patience_ms(const struct tls_acceptor *a, int64_t now_ns)
@@ -154,9 +174,11 @@ static int patience_ms(const struct tls_acceptor *a, int64_t now_ns)
 	int64_t until_ns = time_earlier(time_earlier(a->sweep_ns, a->throttles_due_ns),
 					a->accept_again_ns);
 
-	if (a->queues[QUEUE_OPEN] != NULL || a->queues[QUEUE_OTHERS] != NULL || until_ns <= now_ns)
+	if (a->queues[QUEUE_OPEN] != NULL)
 		return 0;
-	return (int)((until_ns - now_ns) / NS_PER_MS + 1);
+	if (needs_spare_time(a))
+		return spare_time_allows(&a->spare, now_ns) ? 0 : 1;
+	return until_ns <= now_ns ? 0 : (int)((until_ns - now_ns) / NS_PER_MS + 1);
 }
 
 /* Whether clients have gRPC's last answers. */
@@ -194,8 +216,8 @@ static void *acceptor_main(void *argument)
 		if (now_ns >= a->accept_again_ns)
 			watch_listeners(a, true);
 		throttles_tick(a, now_ns);
-		give_turns(a, QUEUE_OPEN, UINT32_MAX, now_ns);
-		give_turns(a, QUEUE_OTHERS, HANDSHAKES_AT_ONCE, now_ns);
+		give_turns(a, QUEUE_OPEN, TIME_NEVER, now_ns);
+		use_spare_time(a, now_ns);
 		sweep(a, now_ns);
 		if (end_ns == 0 && atomic_load(&a->ending))
 			end_ns = now_ns + ENDING_TIMEOUT_NS;
@@ -215,6 +237,7 @@ struct tls_acceptor *tls_acceptor_new(struct tls_ports *ports, bool refuses_in_h
 	a->ports = ports;
 	a->refuses_in_handshake = refuses_in_handshake;
 	a->callbacks = *callbacks;
+	a->spare = (struct spare_time){.load = callbacks->load, .every_ns = BUSY_STEP_EVERY_NS};
 	a->throttles_due_ns = TIME_NEVER;
 	a->accept_again_ns = TIME_NEVER;
 	a->epoll = epoll_create1(EPOLL_CLOEXEC);
@@ -241,6 +264,11 @@ void tls_acceptor_start(struct tls_acceptor *a)
 {
 	a->started = true;
 	CHECK(pthread_create(&a->thread, NULL, acceptor_main, a) == 0);
+}
+
+int64_t tls_acceptor_waits_since(const struct tls_acceptor *a)
+{
+	return atomic_load(&a->waits_ns);
 }
 
 static void wake(struct tls_acceptor *a)
@@ -275,7 +303,6 @@ void tls_acceptor_free(struct tls_acceptor *a)
 		tls_ended_connections_forget(a);
 	client_identity_unref(a->first_to_expire);
 	throttles_free(a);
-	accepted_certificates_free(a);
 	while (a->listener_count > 0)
 		close(a->listeners[--a->listener_count]);
 	SSL_CTX_free(a->context);

@@ -40,12 +40,13 @@ struct tls_acceptor {
 	/* The certificates for new connections, and the authorities that verify clients. */
 	SSL_CTX *context;
 	struct credentials *credentials;
-	uint32_t authorities;                  /* grows with each change of ca.crt */
-	struct accepted_certificate *accepted; /* owned; identify.c */
+	uint32_t authorities; /* grows with each change of ca.crt */
 
 	struct tls_connection *connections[CONNECTION_CLOSING + 1]; /* by state, oldest first */
 	uint32_t count[CONNECTION_CLOSING + 1];
 	struct tls_connection *queues[QUEUES];
+	struct spare_time spare;
+	atomic_llong waits_ns;             /* for tls_acceptor_waits_since() */
 	struct tls_connection *updates;    /* that keep updates of windows */
 	struct ended_connection *ended[2]; /* owned; since the last sweep, and before */
 	struct throttle *throttles;
@@ -88,9 +89,12 @@ bool tls_handshake_end(struct tls_acceptor *a, struct tls_connection *c);
 
 /* Returns the identity of the client, by the certificates that it showed; NULL: it showed none. The
  * caller owns the identity. */
-struct client_identity *tls_connection_identity(struct tls_acceptor *a,
-						const struct tls_connection *c, X509 *own,
-						STACK_OF(X509) * chain);
+struct client_identity *tls_connection_identity(struct tls_acceptor *a, struct tls_connection *c,
+						X509 *own, STACK_OF(X509) * chain);
+/* Returns whether `i`, the latest result of that function, still holds. It survives a change of
+ * ca.crt that keeps the client's authority. */
+bool tls_connection_is_verified(const struct tls_acceptor *a, struct tls_connection *c,
+				const struct client_identity *i);
 /* Identifies the client again if its identity is out of date. To be called before anything that the
  * client sent is passed on. False: the connection is to be closed instead. */
 bool tls_connection_identify(struct tls_acceptor *a, struct tls_connection *c);
@@ -99,7 +103,6 @@ bool tls_connection_identify(struct tls_acceptor *a, struct tls_connection *c);
 void tls_connection_forget(struct tls_acceptor *a, struct tls_connection *c);
 /* Does so for connections that had ended before the last call. */
 void tls_ended_connections_forget(struct tls_acceptor *a);
-void accepted_certificates_free(struct tls_acceptor *a);
 
 /* ---- expiry.c ------------------------------------------------------------------------------- */
 

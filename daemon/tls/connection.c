@@ -59,11 +59,19 @@ void tls_connection_enqueue(struct tls_acceptor *a, struct tls_connection *c,
 		DL_APPEND2(a->queues[queue], c, queue_prev, queue_next);
 }
 
+static enum connection_queue queue_of(const struct tls_acceptor *a, struct tls_connection *c)
+{
+	if (c->state != CONNECTION_OPEN)
+		return QUEUE_OTHERS;
+	return c->client.readable && !tls_connection_is_verified(a, c, c->identity)
+		       ? QUEUE_UNVERIFIED
+		       : QUEUE_OPEN;
+}
+
 void tls_connection_wake(struct tls_acceptor *a, struct tls_connection *c)
 {
 	if (!c->delayed || c->plain.readable || c->client.ending || c->to_client.size > 0)
-		tls_connection_enqueue(a, c,
-				       c->state == CONNECTION_OPEN ? QUEUE_OPEN : QUEUE_OTHERS);
+		tls_connection_enqueue(a, c, queue_of(a, c));
 }
 
 void tls_connection_set_state(struct tls_acceptor *a, struct tls_connection *c,
@@ -154,7 +162,8 @@ void tls_connection_free(struct tls_acceptor *a, struct tls_connection *c)
 	if (c->plain.fd >= 0)
 		close(c->plain.fd);
 	SSL_free(c->ssl);
-	free(c->refusal);
+	client_identity_unref(c->presented);
+	X509_free(c->authority);
 	buffer_release(&c->to_client);
 	buffer_release(&c->to_plain);
 	buffer_release(&c->received);

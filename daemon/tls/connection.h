@@ -15,8 +15,14 @@
 
 enum connection_state { CONNECTION_HANDSHAKE = 1, CONNECTION_OPEN, CONNECTION_CLOSING };
 
-/* The queues in which connections wait for a turn. Open ones come first. */
-enum connection_queue { QUEUE_NONE, QUEUE_OPEN, QUEUE_OTHERS, QUEUES };
+/* The queues in which connections wait for a turn. All but QUEUE_OPEN get only spare time. */
+enum connection_queue {
+	QUEUE_NONE,
+	QUEUE_OPEN,       /* established connections */
+	QUEUE_UNVERIFIED, /* established connections whose certificates must be verified again */
+	QUEUE_OTHERS,     /* handshakes, and connections that are closing */
+	QUEUES
+};
 
 struct connection_socket {
 	int fd; /* -1: none */
@@ -29,10 +35,11 @@ struct tls_connection {
 	enum connection_state state;
 	char address[PLACE_TEXT_BYTES]; /* of the client */
 	struct connection_socket client, plain;
-	int number;                       /* from opened(), while `identity` is set */
-	struct client_identity *identity; /* owned; NULL before the handshake is over */
-	char *refusal; /* owned; why its certificate failed the handshake; NULL: it did not */
-	uint32_t authorities; /* a->authorities when it was identified */
+	int number;                        /* from opened(), while `identity` is set */
+	struct client_identity *identity;  /* owned; NULL before the handshake is over */
+	struct client_identity *presented; /* owned; the verdict inside the handshake, or NULL */
+	X509 *authority;      /* owned; of the latest verdict; NULL: the client was refused */
+	uint32_t authorities; /* the value of a->authorities for which that verdict holds */
 
 	SSL *ssl; /* NULL before its first turn */
 	struct tls_wire wire;

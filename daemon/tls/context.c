@@ -11,8 +11,6 @@
 /* The longest chain that a client may show. To read one certificate takes OpenSSL a fifth of a
  * millisecond. */
 #define SHOWN_MAX_BYTES (16 << 10)
-/* Longer chains are refused: see verify.c. */
-#define OTHERS_MAX 10
 
 static const unsigned char protocol[] = {2, 'h', '2'};
 
@@ -109,38 +107,6 @@ SSL_CTX *tls_context_new(const struct credentials *own)
 	(void)SSL_CTX_set_num_tickets(c, 0);
 	SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS);
 	return c;
-}
-
-/* ---- certificates of clients ---------------------------------------------------------------- */
-
-/* Takes `b`, which may be NULL, and returns what was written to it. */
-static char *text_of(BIO *b)
-{
-	char *data = NULL;
-	long size = b != NULL ? BIO_get_mem_data(b, &data) : 0;
-	char *text = mem_alloc((size_t)size + 1);
-
-	if (size > 0)
-		memcpy(text, data, (size_t)size);
-	text[size] = '\0';
-	BIO_free(b);
-	return text;
-}
-
-void tls_certificates_text(X509 *own, STACK_OF(X509) * others, char **ret_certificate,
-			   char **ret_others)
-{
-	BIO *first = BIO_new(BIO_s_mem()), *rest = BIO_new(BIO_s_mem());
-
-	/* A certificate that OpenSSL reads and cannot write, if there is such a thing, counts as
-	 * none: anybody may show it. */
-	if (own != NULL && first != NULL)
-		(void)PEM_write_bio_X509(first, own);
-	for (int i = 0; others != NULL && rest != NULL && i < sk_X509_num(others) && i < OTHERS_MAX;
-	     i++)
-		(void)PEM_write_bio_X509(rest, sk_X509_value(others, i));
-	*ret_certificate = text_of(first);
-	*ret_others = text_of(rest);
 }
 
 void tls_last_error(char *ret_text, size_t size)

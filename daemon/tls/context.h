@@ -21,9 +21,6 @@ struct tls_wire {
 /* Makes the server's side of a connection on this wire. NULL: OpenSSL refuses. */
 SSL *tls_session_new(SSL_CTX *context, struct tls_wire *w);
 
-/* Converts what a client showed to PEM; NULL gives an empty text. The caller frees both. */
-void tls_certificates_text(X509 *own, STACK_OF(X509) * others, char **ret_certificate,
-			   char **ret_others);
 /* Returns why the last step failed, in OpenSSL's words, and clears its queue of errors. */
 void tls_last_error(char *ret_text, size_t size);
 

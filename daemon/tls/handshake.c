@@ -14,18 +14,17 @@ static int verify_in_handshake(X509_STORE_CTX *shown, void *context)
 	const SSL *ssl = X509_STORE_CTX_get_ex_data(shown, SSL_get_ex_data_X509_STORE_CTX_idx());
 	struct tls_connection *c = SSL_get_app_data(ssl);
 	X509 *own = X509_STORE_CTX_get0_cert(shown);
-	struct client_identity *i = tls_connection_identity(context, c, own,
-							    X509_STORE_CTX_get0_untrusted(shown));
 
-	if (i->refusal != NULL && c->refusal == NULL) {
+	client_identity_unref(c->presented);
+	c->presented = tls_connection_identity(context, c, own,
+					       X509_STORE_CTX_get0_untrusted(shown));
+	if (c->presented->refusal != NULL) {
 		const bool has_expired = X509_cmp_current_time(X509_get0_notAfter(own)) < 0;
 
-		c->refusal = mem_strdup(i->refusal);
 		X509_STORE_CTX_set_error(shown, has_expired ? X509_V_ERR_CERT_HAS_EXPIRED
 							    : X509_V_ERR_CERT_REJECTED);
 	}
-	client_identity_unref(i);
-	return c->refusal == NULL;
+	return c->presented->refusal == NULL;
 }
 
 void tls_acceptor_renew(struct tls_acceptor *a)
@@ -48,10 +47,8 @@ void tls_acceptor_renew(struct tls_acceptor *a)
 		a->context = context;
 	}
 	if (a->credentials == NULL ||
-	    strcmp(credentials_authorities(a->credentials), credentials_authorities(newest)) != 0) {
-		accepted_certificates_free(a);
+	    strcmp(credentials_authorities(a->credentials), credentials_authorities(newest)) != 0)
 		a->authorities++;
-	}
 	credentials_unref(a->credentials);
 	a->credentials = newest;
 }
@@ -88,7 +85,8 @@ void tls_handshake_log_failure(struct tls_acceptor *a, const struct tls_connecti
 
 	tls_last_error(openssl, sizeof(openssl));
 	COUNT(a, failed_handshakes, 1);
-	reason = c->refusal != NULL ? c->refusal : tls_plain_reason(openssl);
+	reason = c->presented != NULL && c->presented->refusal != NULL ? c->presented->refusal
+								       : tls_plain_reason(openssl);
 	tls_connection_log_refusal(a, c, reason != NULL ? reason : openssl);
 }
 
@@ -120,8 +118,11 @@ static bool count_for_client(struct tls_acceptor *a, struct tls_connection *c,
 
 bool tls_handshake_end(struct tls_acceptor *a, struct tls_connection *c)
 {
-	struct client_identity *i = tls_connection_identity(a, c, SSL_get0_peer_certificate(c->ssl),
-							    SSL_get_peer_cert_chain(c->ssl));
+	struct client_identity *i =
+		c->presented != NULL && tls_connection_is_verified(a, c, c->presented)
+			? client_identity_ref(c->presented)
+			: tls_connection_identity(a, c, SSL_get0_peer_certificate(c->ssl),
+						  SSL_get_peer_cert_chain(c->ssl));
 
 	c->number = -1;
 	/* The certificate may have been refused since it was verified in the handshake. */
@@ -141,6 +142,5 @@ bool tls_handshake_end(struct tls_acceptor *a, struct tls_connection *c)
 	COUNT(a, handshakes, 1);
 	c->identity = i;
 	expiry_add(a, i);
-	c->authorities = a->authorities;
 	return true;
 }

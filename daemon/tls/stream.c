@@ -140,21 +140,16 @@ static bool identify(struct tls_stream *t)
 {
 	const struct tls_server *s = t->server;
 	struct client_verdict v = {.until_unix_s = INT64_MAX};
-	char *certificate, *others;
+	X509 *certificate = SSL_get0_peer_certificate(t->ssl);
 
-	tls_certificates_text(SSL_get0_peer_certificate(t->ssl), SSL_get_peer_cert_chain(t->ssl),
-			      &certificate, &others);
-	if (certificate[0] != '\0')
-		verify_subject(s->credentials,
-			       &(struct certificate_chain){bytes_of_text(certificate),
-							   bytes_of_text(others)},
+	if (certificate != NULL)
+		verify_subject(s->credentials, certificate, SSL_get_peer_cert_chain(t->ssl),
 			       clock_wall_unix_ms() / 1000, &v);
 	else if (s->needs_certificate)
 		v.refusal = mem_strdup("it presented no certificate; see --client-certificates");
 	else
 		v.principal = mem_strdup("");
-	free(certificate);
-	free(others);
+	X509_free(v.authority);
 	free(t->subject);
 	t->subject = v.principal;
 	t->trouble = v.refusal;

@@ -25,6 +25,7 @@
 #include "base/error.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "support/spare_time.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -181,6 +182,7 @@ struct tls_callbacks {
 	bool (*has_room)(void *context, uint32_t pending);
 	/* A connection waits for descriptors. The acceptor asks again in a moment. */
 	void (*make_room)(void *context);
+	const struct loop_load *load; /* of the thread that serves the requests */
 };
 
 /* `ports` must outlive it. With `refuses_in_handshake`, nothing that a refused client sends is
@@ -190,6 +192,9 @@ struct tls_acceptor *tls_acceptor_new(struct tls_ports *ports, bool refuses_in_h
 /* Takes a socket that listens. To be called before tls_acceptor_start(). */
 void tls_acceptor_listen(struct tls_acceptor *a, int fd);
 void tls_acceptor_start(struct tls_acceptor *a);
+/* Returns since when connections have been waiting for spare time without a break; 0: none waits.
+ * Any thread. */
+int64_t tls_acceptor_waits_since(const struct tls_acceptor *a);
 /* Takes no further connections, and does not call opened() any more once this returns. */
 void tls_acceptor_stop(struct tls_acceptor *a);
 /* Sends what is left, for a second at most, and closes all connections. NULL is allowed. */
@@ -198,7 +203,8 @@ void tls_acceptor_free(struct tls_acceptor *a);
 struct tls_counters {
 	uint64_t connections; /* that are open now */
 	uint64_t handshakes, failed_handshakes;
-	uint64_t slowed; /* times that a client was over its rate */
+	uint64_t verifications; /* of client certificates */
+	uint64_t slowed;        /* times that a client was over its rate */
 	uint64_t closed; /* connections of clients that had too many, or mostly reset streams */
 };
 /* Returns the counters. Any thread. */

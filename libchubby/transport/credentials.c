@@ -245,6 +245,20 @@ static SSL_CTX *context_new(void)
 	return NULL;
 }
 
+/* If tls.crt has no chain, OpenSSL builds one from ca.crt in every handshake, and sends the root
+ * too, which the server must decode and keep. This builds it once, without the root. */
+static void chain_build(SSL_CTX *context)
+{
+	STACK_OF(X509) *chain = NULL;
+
+	(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain);
+	if (chain == NULL)
+		(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_BUILD_CERT_CHAIN,
+					   SSL_BUILD_CHAIN_FLAG_NO_ROOT |
+						   SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR,
+					   NULL);
+}
+
 /* Reads the files into a new context; NULL: `trouble` says why not. */
 static SSL_CTX *context_read(const char *directory, struct mark ret_marks[FILES],
 			     char trouble[CREDENTIALS_TROUBLE_BYTES])
@@ -289,8 +303,10 @@ static SSL_CTX *context_read(const char *directory, struct mark ret_marks[FILES]
 			 "%.150s: tls.key is not the key of the certificate in tls.crt", directory);
 		good = false;
 	}
-	if (good)
+	if (good) {
+		chain_build(context);
 		return context;
+	}
 	openssl.SSL_CTX_free(context);
 	return NULL;
 }

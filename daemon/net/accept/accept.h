@@ -16,6 +16,7 @@
 #include "net/accept/descriptors.h"
 #include "net/accept/listener_watch.h"
 #include "net/queue/queue.h"
+#include "support/spare_time.h"
 
 struct local;
 
@@ -25,6 +26,7 @@ struct server {
 	 * listens. */
 	struct tls_acceptor *tls;
 	struct plain_acceptor *plain;
+	struct loop_load load;
 	int port;
 	bool has_identities; /* not all clients are anonymous */
 #ifdef GRPC_IS_OLD
@@ -40,9 +42,9 @@ struct server {
 /* A client that has not sent the beginning of HTTP/2 for so long is cut off. */
 #define PLAIN_ACCEPTOR_SILENT_NS (5 * NS_PER_S)
 
-/* Both arguments must outlive it. */
+/* All arguments must outlive it. */
 struct plain_acceptor *plain_acceptor_new(struct connections *connections,
-					  struct descriptors *budget);
+					  struct descriptors *budget, const struct loop_load *load);
 /* Takes a socket that listens. To be called before plain_acceptor_start(). */
 void plain_acceptor_listen(struct plain_acceptor *a, int fd);
 /* Listens on a UNIX socket, likewise. INVALID_ARGUMENT, UNAVAILABLE with a message that the caller
@@ -52,11 +54,6 @@ MUST_USE enum error plain_acceptor_listen_local(struct plain_acceptor *a, const 
 void plain_acceptor_start(struct plain_acceptor *a, grpc_server *server);
 /* A call came by the connection with that descriptor. Any thread. */
 void plain_acceptor_heard(struct plain_acceptor *a, int fd);
-/* Says whether the replica has hardly any time for new clients, until the next call. Any thread. */
-void plain_acceptor_busy(struct plain_acceptor *a, bool busy);
-/* Says when the replica's thread takes its next event at the latest. If it is late, the processors
- * have no time for it, and none for new clients either. Any thread. */
-void plain_acceptor_due(struct plain_acceptor *a, int64_t at_ns);
 /* Returns since when there have always been connections that wait; 0: there are none. Any thread.
  */
 int64_t plain_acceptor_waits_since(const struct plain_acceptor *a);

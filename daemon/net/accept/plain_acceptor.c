@@ -33,12 +33,8 @@
 /* The most connections that gRPC has, and whose first call is awaited. */
 #define OPENING_MAX 32
 /* While the replica has no time for clients, the acceptor gives gRPC one connection in each such
- * pause, so that an operator still gets in. After a longer sleep it gives so many at most. */
+ * pause, so that an operator still gets in. */
 #define BUSY_EVERY_NS (20 * NS_PER_MS)
-#define BUSY_AT_ONCE_MAX 8
-/* The replica's thread may be late by this much on a machine with enough processors. Elsewhere this
- * thread waits for one as well, and knows how long that takes. */
-#define LATE_NS (20 * NS_PER_MS)
 /* A client that sends nothing for so long does not keep the others waiting. */
 #define OPENING_TIMEOUT_NS (50 * NS_PER_MS)
 /* The most connections that wait here, which is no more than a quarter of all descriptors either;
@@ -47,9 +43,6 @@
 /* If more connections wait, the newest one is served next: the clients of the oldest ones are about
  * to give up, and would come again. */
 #define WAITING_IN_ORDER_MAX 256u
-/* The thread remembers its longest delay, and takes off a part of it after each wait. */
-#define WOKEN_KEPT 16
-#define WOKEN_LATE_MAX_NS (500 * NS_PER_MS)
 #define SWEEP_EVERY_NS (500 * NS_PER_MS)
 /* Time between two looks whether the replica has time again. */
 #define BUSY_POLL_MS 5
@@ -83,17 +76,14 @@ struct plain_acceptor {
 	atomic_bool *opening; /* owned; by descriptor: its first call is awaited */
 	int descriptors;      /* so many have an entry there */
 	atomic_int opening_count;
-	atomic_bool busy;
-	atomic_llong due_ns;   /* of the replica's thread; 0: it was not heard of */
 	atomic_llong waits_ns; /* since when `count` was never 0; 0: it is */
 
 	/* The rest belongs to the thread. */
 	int *waiting; /* owned; a ring */
 	uint32_t capacity, first, count;
 	int64_t sweep_ns;
-	int64_t given_ns;      /* when gRPC got the last one; while the replica is busy, at least */
-	int64_t woken_late_ns; /* how late this thread got its processor, lately */
-	struct young *young;   /* owned; a ring of YOUNG_MAX, oldest first */
+	struct spare_time spare;
+	struct young *young; /* owned; a ring of YOUNG_MAX, oldest first */
 	uint32_t young_first, young_count;
 	uint32_t young_opening; /* of these, the newest ones that are still counted as opening */
 };
@@ -300,28 +290,10 @@ static void give(struct plain_acceptor *a, int fd, int64_t now_ns)
 	client_identity_unref(client);
 }
 
-static bool has_time(const struct plain_acceptor *a, int64_t now_ns)
-{
-	int64_t due_ns = atomic_load(&a->due_ns);
-
-	return !atomic_load(&a->busy) &&
-	       (due_ns == 0 || now_ns - LATE_NS - a->woken_late_ns <= due_ns);
-}
-
 static bool gives(const struct plain_acceptor *a, int64_t now_ns)
 {
 	return a->count > 0 && atomic_load(&a->opening_count) < OPENING_MAX &&
-	       (has_time(a, now_ns) || now_ns - a->given_ns >= BUSY_EVERY_NS);
-}
-
-/* While the replica has no time, the pauses that this thread overslept count too. */
-static int64_t given_at_ns(const struct plain_acceptor *a, int64_t now_ns)
-{
-	int64_t least_ns = now_ns - (BUSY_AT_ONCE_MAX - 1) * BUSY_EVERY_NS;
-
-	if (has_time(a, now_ns))
-		return now_ns;
-	return a->given_ns + BUSY_EVERY_NS > least_ns ? a->given_ns + BUSY_EVERY_NS : least_ns;
+	       spare_time_allows(&a->spare, now_ns);
 }
 
 static void give_some(struct plain_acceptor *a)
@@ -335,7 +307,7 @@ static void give_some(struct plain_acceptor *a)
 			close(fd);
 			continue;
 		}
-		a->given_ns = given_at_ns(a, now_ns);
+		spare_time_take(&a->spare, now_ns);
 		give(a, fd, now_ns);
 	}
 }
@@ -343,7 +315,7 @@ static void give_some(struct plain_acceptor *a)
 static int timeout_ms(const struct plain_acceptor *a)
 {
 	if (a->count > 0)
-		return has_time(a, clock_now_ns()) ? 1 : BUSY_POLL_MS;
+		return spare_time_exists(&a->spare, clock_now_ns()) ? 1 : BUSY_POLL_MS;
 	if (a->young_opening > 0)
 		return (int)(OPENING_TIMEOUT_NS / NS_PER_MS);
 	return a->young_count > 0 ? (int)(NS_PER_S / NS_PER_MS) : -1;
@@ -353,14 +325,11 @@ static int timeout_ms(const struct plain_acceptor *a)
 static void await_events(struct plain_acceptor *a)
 {
 	int ms = timeout_ms(a);
-	int64_t from_ns = clock_now_ns(), late_ns;
+	int64_t from_ns = clock_now_ns();
 
 	if (poll(a->polled, a->listener_count + 2, ms) != 0 || ms < 0)
 		return;
-	late_ns = clock_now_ns() - from_ns - ms * NS_PER_MS;
-	if (late_ns < a->woken_late_ns)
-		late_ns = a->woken_late_ns - (a->woken_late_ns - late_ns) / WOKEN_KEPT;
-	a->woken_late_ns = time_earlier(late_ns, WOKEN_LATE_MAX_NS);
+	spare_time_woken(&a->spare, clock_now_ns() - from_ns - ms * NS_PER_MS);
 }
 
 static void *plain_acceptor_main(void *context)
@@ -401,7 +370,7 @@ static void *plain_acceptor_main(void *context)
 /* ---- from other threads --------------------------------------------------------------------- */
 
 struct plain_acceptor *plain_acceptor_new(struct connections *connections,
-					  struct descriptors *budget)
+					  struct descriptors *budget, const struct loop_load *load)
 {
 	struct plain_acceptor *a = mem_zalloc(sizeof(*a));
 	struct rlimit files;
@@ -409,6 +378,7 @@ struct plain_acceptor *plain_acceptor_new(struct connections *connections,
 	CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
 	a->connections = connections;
 	a->budget = budget;
+	a->spare = (struct spare_time){.load = load, .every_ns = BUSY_EVERY_NS};
 	a->local_listener = -1;
 	a->descriptors = files.rlim_cur < DESCRIPTORS_MAX ? (int)files.rlim_cur : DESCRIPTORS_MAX;
 	a->opening = mem_zalloc((size_t)a->descriptors * sizeof(a->opening[0]));
@@ -420,16 +390,6 @@ struct plain_acceptor *plain_acceptor_new(struct connections *connections,
 	a->stop = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	CHECK(a->stop >= 0);
 	return a;
-}
-
-void plain_acceptor_busy(struct plain_acceptor *a, bool busy)
-{
-	atomic_store(&a->busy, busy);
-}
-
-void plain_acceptor_due(struct plain_acceptor *a, int64_t at_ns)
-{
-	atomic_store(&a->due_ns, at_ns);
 }
 
 int64_t plain_acceptor_waits_since(const struct plain_acceptor *a)

@@ -209,6 +209,8 @@ static void add_client_limits(const struct readings *v, struct web_metric_list *
 		    (double)v->net.tls_handshakes);
 	web_counter(list, "tls_handshakes_failed_total", "Failed TLS handshakes with clients.",
 		    (double)v->net.tls_failed_handshakes);
+	web_counter(list, "tls_verifications_total", "Verifications of client certificates.",
+		    (double)v->net.tls_verifications);
 	web_counter(list, "tls_slowed_total",
 		    "Times that a client was [throttled](access.md#connection-limits).",
 		    (double)v->net.tls_slowed);

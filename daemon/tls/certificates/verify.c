@@ -11,6 +11,7 @@
 #define CHAIN_DEPTH_MAX 10
 /* OpenSSL's level of 112 bits: no SHA-1, no RSA below 2048. */
 #define SECURITY_LEVEL 2
+#define UNREADABLE "the presented certificate cannot be parsed"
 
 /* Returns the sentence for what OpenSSL found. */
 static char *refusal_of(const struct credentials *c, const X509_STORE_CTX *context,
@@ -79,84 +80,109 @@ static bool verify_begin(const struct credentials *c, X509_STORE_CTX *context, X
 		X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_NO_CHECK_TIME) == 1);
 }
 
-/* Returns the certificate that was shown, if it is good, or NULL with a sentence. The caller frees
- * either. */
-static X509 *verify_chain(const struct credentials *c, const struct certificate_chain *shown,
-			  int64_t now_unix_s, bool serves, int64_t *ret_until_unix_s,
-			  char **ret_refusal)
+/* Sets the verdict's refusal, or else its authority and its expiry time. */
+static void verify_chain(const struct credentials *c, X509 *certificate, STACK_OF(X509) * others,
+			 int64_t now_unix_s, bool serves, struct client_verdict *ret_verdict)
 {
-	STACK_OF(X509) *own = certificates_of(shown->certificate);
-	STACK_OF(X509) *others = certificates_of(shown->others);
 	X509_STORE_CTX *context = X509_STORE_CTX_new();
-	X509 *certificate = own != NULL ? sk_X509_shift(own) : NULL;
+	struct client_verdict v = {0};
 
-	if (certificate == NULL)
-		*ret_refusal = mem_strdup("the presented certificate cannot be parsed");
-	else if (!verify_begin(c, context, certificate, others, now_unix_s, serves))
-		*ret_refusal = mem_strdup(
+	if (certificate == NULL) {
+		v.refusal = mem_strdup(UNREADABLE);
+	} else if (!verify_begin(c, context, certificate, others, now_unix_s, serves)) {
+		v.refusal = mem_strdup(
 			"OpenSSL cannot verify certificates on this replica's machine");
-	else if (X509_verify_cert(context) == 1)
-		*ret_until_unix_s = first_end_unix_s(X509_STORE_CTX_get0_chain(context));
-	else
-		*ret_refusal = refusal_of(c, context, certificate, serves);
-	if (*ret_refusal != NULL) {
-		X509_free(certificate);
-		certificate = NULL;
+	} else if (X509_verify_cert(context) != 1) {
+		v.refusal = refusal_of(c, context, certificate, serves);
+	} else {
+		const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(context);
+
+		v.until_unix_s = first_end_unix_s(chain);
+		v.authority = sk_X509_value(chain, X509_STORE_CTX_get_num_untrusted(context));
+		if (v.authority != NULL)
+			CHECK(X509_up_ref(v.authority) == 1);
 	}
 	X509_STORE_CTX_free(context);
-	sk_X509_pop_free(own, X509_free);
-	sk_X509_pop_free(others, X509_free);
 	ERR_clear_error();
-	return certificate;
+	*ret_verdict = v;
+}
+
+void verify_presented(const struct credentials *c, X509 *certificate, STACK_OF(X509) * others,
+		      int64_t now_unix_s, struct client_verdict *ret_verdict)
+{
+	struct client_verdict v = {0};
+	char subject[NAME_TEXT_BYTES];
+	const char *why = NULL;
+
+	if (certificate == NULL)
+		v.refusal = mem_strdup(
+			"the client presented no certificate, and this cell serves only "
+			"clients with one");
+	else
+		verify_chain(c, certificate, others, now_unix_s, false, &v);
+	if (v.refusal == NULL)
+		v.principal = principal_of(certificate, &why);
+	if (v.refusal == NULL && v.principal == NULL) {
+		text_of_name(X509_get_subject_name(certificate), subject);
+		v.refusal = mem_format("the certificate of \"%s\" %s", subject, why);
+	}
+	*ret_verdict = v;
+}
+
+/* Returns the first certificate of a PEM text, or NULL. The caller frees it. */
+static X509 *first_certificate_of(struct bytes pem)
+{
+	STACK_OF(X509) *all = certificates_of(pem);
+	X509 *first = all != NULL ? sk_X509_shift(all) : NULL;
+
+	sk_X509_pop_free(all, X509_free);
+	ERR_clear_error();
+	return first;
 }
 
 void verify_client(const struct credentials *c, const struct certificate_chain *shown,
 		   int64_t now_unix_s, struct client_verdict *ret_verdict)
 {
-	struct client_verdict v = {0};
-	char subject[NAME_TEXT_BYTES];
-	const char *why = NULL;
-	X509 *certificate;
+	STACK_OF(X509) *others = certificates_of(shown->others);
+	X509 *certificate = first_certificate_of(shown->certificate);
 
-	if (shown->certificate.size == 0) {
-		v.refusal = mem_strdup(
-			"the client presented no certificate, and this cell serves only "
-			"clients with one");
-		*ret_verdict = v;
-		return;
-	}
-	certificate = verify_chain(c, shown, now_unix_s, false, &v.until_unix_s, &v.refusal);
-	if (certificate != NULL) {
-		v.principal = principal_of(certificate, &why);
-		text_of_name(X509_get_subject_name(certificate), subject);
-		if (v.principal == NULL)
-			v.refusal = mem_format("the certificate of \"%s\" %s", subject, why);
-	}
+	if (certificate == NULL && shown->certificate.size > 0)
+		*ret_verdict = (struct client_verdict){.refusal = mem_strdup(UNREADABLE)};
+	else
+		verify_presented(c, certificate, others, now_unix_s, ret_verdict);
 	X509_free(certificate);
-	*ret_verdict = v;
+	sk_X509_pop_free(others, X509_free);
 }
 
-void verify_subject(const struct credentials *c, const struct certificate_chain *shown,
+void verify_subject(const struct credentials *c, X509 *certificate, STACK_OF(X509) * others,
 		    int64_t now_unix_s, struct client_verdict *ret_verdict)
 {
-	struct client_verdict v = {0};
-	X509 *certificate = verify_chain(c, shown, now_unix_s, false, &v.until_unix_s, &v.refusal);
+	struct client_verdict v;
 
-	if (certificate != NULL)
+	verify_chain(c, certificate, others, now_unix_s, false, &v);
+	if (v.refusal == NULL)
 		v.principal = text_of_subject(certificate);
-	if (certificate != NULL && v.principal == NULL)
+	if (v.refusal == NULL && v.principal == NULL)
 		v.refusal =
 			mem_format("the subject of its certificate cannot be read, or is longer "
 				   "than %d bytes",
 				   SUBJECT_MAX_BYTES);
-	X509_free(certificate);
 	*ret_verdict = v;
+}
+
+bool verify_still_trusts(const struct credentials *c, const X509 *authority)
+{
+	for (int i = 0; authority != NULL && i < sk_X509_num(c->authority_stack); i++)
+		if (X509_cmp(sk_X509_value(c->authority_stack, i), authority) == 0)
+			return true;
+	return false;
 }
 
 void client_verdict_release(struct client_verdict *v)
 {
 	free(v->principal);
 	free(v->refusal);
+	X509_free(v->authority);
 	*v = (struct client_verdict){0};
 }
 
@@ -218,15 +244,22 @@ char *tls_verify_peer(const struct credentials *c, const struct certificate_chai
 	char subject[NAME_TEXT_BYTES], *refusal = NULL;
 	GENERAL_NAMES *names;
 	struct bytes before;
-	int64_t until_unix_s;
+	struct client_verdict v;
+	STACK_OF(X509) * others;
 	X509 *certificate;
 	uint64_t named;
 
 	if (shown->certificate.size == 0)
 		return mem_strdup("the peer presented no certificate");
-	certificate = verify_chain(c, shown, now_unix_s, serves, &until_unix_s, &refusal);
-	if (certificate == NULL)
-		return refusal;
+	certificate = first_certificate_of(shown->certificate);
+	others = certificates_of(shown->others);
+	verify_chain(c, certificate, others, now_unix_s, serves, &v);
+	sk_X509_pop_free(others, X509_free);
+	X509_free(v.authority);
+	if (v.refusal != NULL) {
+		X509_free(certificate);
+		return v.refusal;
+	}
 	text_of_certificate(certificate, subject);
 	names = names_of(certificate);
 	if (replica.n == 0) {

@@ -15,14 +15,21 @@ struct client_verdict {
 	char *principal;      /* owned; NULL: refused */
 	char *refusal;        /* owned; NULL: accepted */
 	int64_t until_unix_s; /* accepted so long */
+	X509 *authority; /* owned; the certificate in ca.crt that the chain leads to, or NULL */
 };
 
+/* Verifies the certificates of a handshake. `certificate` is NULL if the client presented none. */
+void verify_presented(const struct credentials *c, X509 *certificate, STACK_OF(X509) * others,
+		      int64_t now_unix_s, struct client_verdict *ret_verdict);
+/* Does the same for certificates in PEM. Decoding one costs more than verifying it. */
 void verify_client(const struct credentials *c, const struct certificate_chain *shown,
 		   int64_t now_unix_s, struct client_verdict *ret_verdict);
-/* Does the same for a client of a gateway, which has shown a certificate. Its principal is the
- * subject, by text_of_subject(). */
-void verify_subject(const struct credentials *c, const struct certificate_chain *shown,
+/* Verifies a client of a gateway, which has presented a certificate. Its principal is the subject,
+ * by text_of_subject(). */
+void verify_subject(const struct credentials *c, X509 *certificate, STACK_OF(X509) * others,
 		    int64_t now_unix_s, struct client_verdict *ret_verdict);
+/* Returns whether ca.crt contains the authority of an earlier verdict, which then remains valid. */
+bool verify_still_trusts(const struct credentials *c, const X509 *authority);
 void client_verdict_release(struct client_verdict *v);
 
 /* Reads canary.crt in the directory of `c` (canary.c). Returns NULL if the file is absent or valid,
