@@ -156,7 +156,7 @@ func (s *session) unavailable() error {
 		trouble = "silence from " + cmp.Or(s.route.service, strings.Join(s.route.servers, ", "))
 	}
 	return fail(ErrUnavailable, "no master answers; check the addresses and the TLS setting, and "+
-		"that most replicas run (%s)", trouble)
+		"that most replicas run and are not overloaded (%s)", trouble)
 }
 
 // ---- the lease ----

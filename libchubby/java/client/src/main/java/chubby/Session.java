@@ -214,7 +214,8 @@ final class Session extends Recoverable {
             }
             return new ChubbyException(ErrorCode.UNAVAILABLE, "no master of the cell " + cell.name
                     + " answered in time: check the addresses, that most replicas run, and whether"
-                    + " they need TLS" + (troubles.isEmpty() ? "" : " " + troubles));
+                    + " they need TLS or are overloaded"
+                    + (troubles.isEmpty() ? "" : " " + troubles));
         }).here();
     }
 
