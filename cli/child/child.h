@@ -120,6 +120,7 @@ struct holding {
 	bool is_obtaining, waits_again;
 	enum blockers_of blockers; /* what a long or failed wait reports */
 	int64_t explain_at_ns;     /* when the wait reports them; 0: never */
+	int64_t overload_at_ns;    /* when a wait for the session is reported; 0: never */
 	bool needs_reader;     /* a wait ends, as by SIGPIPE, when standard output has no reader */
 	bool is_unread;        /* that has happened */
 	_Atomic(char *) taken; /* owned; who took the lock away, and why; NULL: nobody */
@@ -199,6 +200,8 @@ void holder_on_done(void *context, struct chubby_call *call);
  * first. */
 bool holder_await(struct holding *h, const struct chubby_call *call);
 bool holder_await_until(struct holding *h, const struct chubby_call *call, int64_t until_ns);
+/* Waits until the session has begun or failed, or a signal ends the wait. */
+void holder_await_session(struct holding *h);
 
 /* A function of the library that blocks, and the one that ends it from another thread. */
 struct blocking {

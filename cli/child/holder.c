@@ -17,6 +17,8 @@
 #define FULL_COMMAND_BEGINS " -- "
 /* Longest wait for the cell with --try: a change of the master is over by then. */
 #define TIMEOUT_TRY_MS 3000
+/* A wait for an overloaded cell is reported after this time, which exceeds a failover. */
+#define OVERLOAD_AFTER_NS (5 * NS_PER_S)
 
 /* ---- news of the library -------------------------------------------------------------------- */
 
@@ -89,8 +91,25 @@ void holder_name_blockers(struct holding *h, bool is_waiting)
 	free(master);
 }
 
+/* Says once that the cell is slow to begin the session. Returns when to call this again. */
+static int64_t overload_report(struct holding *h)
+{
+	if (h->overload_at_ns == 0 || atomic_load(&h->connected))
+		return TIME_NEVER;
+	if (clock_now_ns() < h->overload_at_ns)
+		return h->overload_at_ns;
+	if (!operator_awaits_server(h->cell))
+		return clock_now_ns() + NS_PER_S;
+	h->overload_at_ns = 0;
+	say("%s: a replica accepted the connection, but has not responded: the cell may be "
+	    "overloaded; still waiting",
+	    h->path);
+	return TIME_NEVER;
+}
+
 static void wait_or_explain(struct holding *h, int64_t until_ns)
 {
+	until_ns = time_earlier(until_ns, overload_report(h));
 	if (h->explain_at_ns == 0 || h->held) {
 		holding_wait(h, until_ns);
 	} else if (clock_now_ns() < h->explain_at_ns) {
@@ -98,6 +117,14 @@ static void wait_or_explain(struct holding *h, int64_t until_ns)
 	} else {
 		h->explain_at_ns = 0;
 		holder_name_blockers(h, true);
+	}
+}
+
+void holder_await_session(struct holding *h)
+{
+	while (h->ended_by == 0 && !atomic_load(&h->connected) && !atomic_load(&h->expired)) {
+		holding_wait(h, overload_report(h));
+		holding_take_signals(h);
 	}
 }
 
@@ -278,6 +305,8 @@ static int session_open(struct holding *h, int64_t connect_ms)
 	session.call_ms = 0;
 	session.on_session = on_session;
 	session.context = h;
+	if (!h->options->quiet && connect_ms > OVERLOAD_AFTER_NS / NS_PER_MS)
+		h->overload_at_ns = clock_now_ns() + OVERLOAD_AFTER_NS;
 	return chubby_connect_start(&session, &h->cell, &e) == CHUBBY_OK ? 0 : failure(&e);
 }
 

@@ -164,11 +164,8 @@ static int ephemeral_obtain(struct holding *h, void *context)
 	int status;
 
 	/* Connecting has its own time limit. The library refuses an invalid path without it. */
-	while (is_path && h->ended_by == 0 && !atomic_load(&h->connected) &&
-	       !atomic_load(&h->expired)) {
-		holding_wait(h, TIME_NEVER);
-		holding_take_signals(h);
-	}
+	if (is_path)
+		holder_await_session(h);
 	status = outer_locks_check(h, options.shared);
 	while (status == 0 && !h->held) {
 		struct chubby_acquire_options o = holder_acquire_options(h);

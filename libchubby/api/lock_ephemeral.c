@@ -5,7 +5,6 @@
 #include "api/api.h"
 
 #include "api/owner.h"
-#include "api/tool.h"
 #include "base/check.h"
 
 enum chubby_code open_lock_start(const struct wanted_lock *w,
@@ -74,20 +73,6 @@ enum chubby_code chubby_lock_ephemeral_start(struct chubby *cell, const char *pa
 	const struct wanted_lock w = {.cell = cell,
 				      .path = path,
 				      .owner = owner,
-				      .wait_flags = wait_flags};
-
-	return open_lock_start(&w, options, form_callback(done, context, ret_call), ret_error);
-}
-
-enum chubby_code operator_lock_start(struct chubby *cell, const char *path, const char *owner,
-				     int wait_flags, const struct chubby_acquire_options *options,
-				     chubby_done_callback *done, void *context,
-				     struct chubby_call **ret_call, struct chubby_error *ret_error)
-{
-	const struct wanted_lock w = {.cell = cell,
-				      .path = path,
-				      .owner = owner,
-				      .keeps_node = true,
 				      .wait_flags = wait_flags};
 
 	return open_lock_start(&w, options, form_callback(done, context, ret_call), ret_error);

@@ -229,6 +229,7 @@ cell_tests = [
   ['shards_isolation', 'nightly', 300, 'shard_worker idle_members'],
   ['shards_storm',     'cell',    600, 'shard_worker'],
   ['shards_tool',      'cell',    180, ''],
+  ['short_jobs',       'cell',    300, ''],
   ['signals',          'cell',    180, 'told'],
   ['snapshot',         'cell',    300, 'worker'],
   ['standard',         'cell',    120, ''],

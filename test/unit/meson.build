@@ -90,6 +90,7 @@ unit_tests = {
     'session_invariants': [session_dep],
     'session_lock': [session_dep],
     'session_moved': [session_dep],
+    'session_newcomer': [session_dep],
     'session_offer': [session_dep],
     'session_order': [session_dep],
     'session_seek': [session_dep],
