@@ -23,11 +23,12 @@ class EtcdCluster:
     """Five etcd members with default settings and mutual TLS, behind the methods of lib.cell.Cell.
 
     As in a cell, the members are numbered from 1, and are children of this process in its session
-    and process group. They have the same kind of certificates, and the priority that chubbyd gives
-    itself. The end of the `with` block ends every process that was started inside it.
+    and process group. They have the same kind of certificates and, if privileged, the priority that
+    chubbyd gives itself. The end of the `with` block ends every process that was started inside it.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, is_privileged: bool = True) -> None:
+        self.priority = servers.CHUBBYD_PRIORITY if is_privileged else []
         self.program = build(BENCH_MODULE, "./etcd")
         self.running: dict[int, subprocess.Popen[bytes]] = {}
         self.paused: set[int] = set()
@@ -71,7 +72,7 @@ class EtcdCluster:
 
     def command(self, i: int) -> list[str]:
         cluster = ",".join(f"m{j}={self.url(100 + j)}" for j in self.first_machines())
-        return [*servers.CHUBBYD_PRIORITY, self.program, "--name", f"m{i}",
+        return [*self.priority, self.program, "--name", f"m{i}",
                 "--data-dir", self.path(str(i)), "--initial-cluster", cluster,
                 "--listen-client-urls", self.url(i), "--advertise-client-urls", self.url(i),
                 "--listen-peer-urls", self.url(100 + i),

@@ -1,21 +1,31 @@
-"""What happens to a cell while a fleet holds its locks."""
+"""Events that a cell goes through while a fleet holds its locks. Each returns its own figures."""
 from __future__ import annotations
 
 import os
+import pathlib
 import signal
+import subprocess
 import time
 from typing import Any, Callable
 
-from fleet.holders import Fleet
+from fleet.holders import PROGRAMS, Fleet
 from lib import cases
+from lib.cell import Cell, wait_for
 
 LEASE_S = 12
+LEASE_MAX_S = 60
+STRETCH_SESSIONS = 20000
 GRACE_S = 45
+NEWCOMERS = 1000
+SAMPLES = 1000
+RELOADED = "client-port were replaced"
+
+Figures = dict[str, float]
 
 
-def outlast_leases() -> None:
+def outlast_leases(sessions: int = 0) -> None:
     """Afterwards, every holder has either renewed its lease or reported that it ran out."""
-    time.sleep(LEASE_S)
+    time.sleep(min(LEASE_S * max(1, sessions / STRETCH_SESSIONS), LEASE_MAX_S))
 
 
 def handshakes(c: Any) -> int:
@@ -23,28 +33,20 @@ def handshakes(c: Any) -> int:
     return sum(c.metrics(i)["tls_handshakes_total"] for i in c.first_machines())
 
 
-def kill_master(c: Any) -> None:
-    master = c.wait_master()
-    c.kill(master)
-    outlast_leases()
-    c.start(master)
+def fail_master(c: Any, fleet: Fleet, fail: Callable[[int], None],
+                recover: Callable[[int], None]) -> Figures:
+    master, figures = c.wait_master(), {}
+    fail(master)
+    if isinstance(c, Cell):
+        began = time.monotonic()
+        c.chubby("lock", "--timeout", "120", "/ls/local/newcomer", "--", "true", timeout=180)
+        figures["seconds until a new client had a lock"] = time.monotonic() - began
+    outlast_leases(fleet.count)
+    recover(master)
+    return figures
 
 
-def freeze_master(c: Any) -> None:
-    master = c.wait_master()
-    c.pause(master)
-    outlast_leases()
-    c.resume(master)
-
-
-def stop_master(c: Any) -> None:
-    master = c.wait_master()
-    c.stop(master)
-    outlast_leases()
-    c.start(master)
-
-
-def restart_each(c: Any, asks: bool) -> None:
+def restart_each(c: Any, fleet: Fleet, asks: bool) -> Figures:
     """Stops each replica as soon as the previous one votes again and, with `asks`, as soon as
     `can-stop` allows it."""
     for i in c.first_machines():
@@ -53,23 +55,79 @@ def restart_each(c: Any, asks: bool) -> None:
         c.stop(i)
         c.start(i)
         c.wait_whole()
-    outlast_leases()
+    outlast_leases(fleet.count)
+    return {}
 
 
-def restart_all(c: Any) -> None:
+def has_all_holders(c: Any, i: int, fleet: Fleet) -> bool:
+    """A holder that is back has a stream, and nearly always a pending KeepAlive."""
+    try:
+        metrics = c.metrics(i)
+    except OSError:
+        return False
+    count = fleet.count - fleet.seen()["expired"]
+    return bool(metrics.get("is_master") and metrics.get("streams", 0) >= count and
+                metrics["held_calls"] >= 0.9 * count)
+
+
+def restart_all(c: Any, fleet: Fleet) -> Figures:
     c.stop(*c.first_machines(), how=signal.SIGKILL)
     c.start(*c.first_machines())
-    outlast_leases()
-    time.sleep(GRACE_S + 3)  # A client that has not returned by then reports an expired session.
+    began = time.monotonic()
+    wait_for("the holders to return",
+             lambda: any(has_all_holders(c, i, fleet) for i in c.first_machines()),
+             4 * GRACE_S, interval=0.5)
+    figures = {"seconds until all were back": time.monotonic() - began}
+    if c.tls:
+        figures["handshakes for each holder"] = handshakes(c) / fleet.count
+    outlast_leases(fleet.count)
+    return figures
 
 
-def burst(c: Any) -> None:
-    """Starts a thousand more holders at once, and then kills them at once."""
-    Fleet(c, name=f"burst-{os.urandom(4).hex()}").start(1000, at_once=1000).kill()
-    outlast_leases()
+def burst(c: Any, fleet: Fleet) -> Figures:
+    """Starts more holders at once, and kills them at once when all have their locks."""
+    newcomers, began = Fleet(c, name=f"burst-{os.urandom(4).hex()}"), time.monotonic()
+    newcomers.start_together(NEWCOMERS)
+    figures = {"seconds until all newcomers had their locks": time.monotonic() - began,
+               "leases of newcomers that ran out": newcomers.seen()["lapsed"]}
+    newcomers.kill()
+    outlast_leases(fleet.count)
+    return figures
 
 
-EVENTS: dict[str, Callable[[Any], None]] = {
-    "kill": kill_master, "freeze": freeze_master, "stop": stop_master,
-    "rolling": lambda c: restart_each(c, asks=True),
-    "rushed": lambda c: restart_each(c, asks=False), "restart": restart_all, "burst": burst}
+def trust(c: Any, *authorities: str) -> None:
+    """Makes every replica trust the clients of these directories from `chubby pki init`."""
+    text = b"".join(pathlib.Path(a, "clients-ca.crt").read_bytes() for a in authorities)
+    loaded = {i: c.log(i).count(RELOADED) for i in c.first_machines()}
+    for i in loaded:
+        staged = pathlib.Path(c.tls_of(i), "client-port", "ca.new")
+        staged.write_bytes(text)
+        staged.replace(staged.with_suffix(".crt"))
+    for i, times in loaded.items():
+        c.wait_logged(i, RELOADED, times + 1)
+
+
+def rotate(c: Any, fleet: Fleet) -> Figures:
+    """Adds a CA, and removes it again."""
+    unused = c.tls_of(f"unused-{os.urandom(4).hex()}")
+    c.pki("init", unused, "--cell", c.name)
+    for more in [unused], []:
+        trust(c, c.tls_of("authority"), *more)
+        outlast_leases(fleet.count)
+    return {}
+
+
+def latency(c: Any, fleet: Fleet) -> Figures:
+    """Times another client's locks."""
+    us = sorted(map(int, subprocess.check_output([f"{PROGRAMS}/bystander", str(SAMPLES)],
+                                                 env=c.env).split()))
+    return {f"ms for a lock, {p}th percentile": us[len(us) * p // 100] / 1000 for p in (50, 90, 99)}
+
+
+EVENTS: dict[str, Callable[[Any, Fleet], Figures]] = {
+    "kill": lambda c, fleet: fail_master(c, fleet, c.kill, c.start),
+    "freeze": lambda c, fleet: fail_master(c, fleet, c.pause, c.resume),
+    "stop": lambda c, fleet: fail_master(c, fleet, c.stop, c.start),
+    "rolling": lambda c, fleet: restart_each(c, fleet, asks=True),
+    "rushed": lambda c, fleet: restart_each(c, fleet, asks=False),
+    "restart": restart_all, "burst": burst, "rotate": rotate, "latency": latency}

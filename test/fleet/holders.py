@@ -15,7 +15,8 @@ from typing import Protocol, Sequence
 from lib import cases
 from lib.cell import BUILD, wait_for
 
-C_HOLDER = (os.path.join(BUILD, "test", "fleet", "holder"),)
+PROGRAMS = os.path.join(BUILD, "test", "fleet")
+C_HOLDER = (os.path.join(PROGRAMS, "holder"),)
 STARTED_AT_ONCE = 25
 
 
@@ -59,6 +60,19 @@ class Fleet:
                 if self.count // at_once > (self.count - more) // at_once or self.count == goal:
                     wait_for("the holders to start", self.have_started, 4 * cases.HANG_S)
         return self
+
+    def start_together(self, count: int) -> None:
+        """Adds holders that all start at the same moment, when their shared input ends."""
+        gate, opener = os.pipe()
+        with open(self.service.path(self.name), "ab") as out:
+            self.processes += [subprocess.Popen(
+                ["sh", "-c", 'read -r _; exec "$@"', "sh", *self.command,
+                 f"/ls/local/{self.name}-{self.count + i}-"],
+                env=self.service.env, stdin=gate, stdout=out, stderr=out) for i in range(count)]
+        os.close(gate)
+        os.close(opener)
+        self.count += count
+        wait_for("the holders to start", self.have_started, 8 * cases.HANG_S)
 
     def have_started(self) -> bool:
         seen = self.seen()

@@ -3,6 +3,11 @@ fleet_holder = executable('holder', 'holder.c', include_directories: lib_inc,
   dependencies: [chubby_dep, threads_dep])
 fleet_crowd = executable('crowd', 'crowd.c', include_directories: lib_inc,
   dependencies: [chubby_dep, threads_dep])
+fleet_group = executable('holder_group', 'holder_group.c', include_directories: lib_inc,
+  dependencies: [chubby_dep, threads_dep])
+fleet_bystander = executable('bystander', 'bystander.c', include_directories: lib_inc,
+  dependencies: [chubby_dep, threads_dep])
+alias_target('fleet-programs', fleet_holder, fleet_group, fleet_bystander)
 if not sanitized
   test('fleet', python, args: cell_run + files('fleet_test.py'), suite: ['cell', 'timed'],
     timeout: 600, env: cell_env, depends: [chubbyd_exe, chubby_exe, fleet_holder])
