@@ -1,11 +1,14 @@
 /*
- * holder PATH: holds that lock with default settings until it is killed. It prints "held",
+ * holder PATH: holds that lock with the default lease until it is killed. It prints "held",
  * then "lapsed" if its lease ever runs out, and "expired" if it loses its session.
  */
 #include <chubby.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <unistd.h>
+
+/* A thousand holders that start together queue for longer than the default. */
+#define CONNECT_MS 180000
 
 static void on_session(void *context, enum chubby_session_event event, enum chubby_code code)
 {
@@ -28,6 +31,7 @@ int main(int argc, char **argv)
 
 	if (argc != 2)
 		return 64;
+	options.connect_ms = CONNECT_MS;
 	options.on_session = on_session;
 	options.context = &has_lapsed;
 	if (chubby_connect(&options, &cell, &error) != CHUBBY_OK ||
