@@ -318,6 +318,9 @@ static void network_act(struct chubby *cell, const struct session_action *a)
 		cell->linked_server = mem_strdup(session_server(cell->session, a->server));
 		pthread_mutex_unlock(&cell->users_mutex);
 		transport_connect(user, session_server(cell->session, a->server), a->link);
+		for (uint32_t i = 0; i < SESSION_SERVERS_MAX; i++)
+			if (session_spares_server(cell->session, i))
+				transport_withdraw(user, session_server(cell->session, i));
 	} else if (a->kind == SESSION_DISCONNECT) {
 		transport_disconnect(user, a->link, a->silent);
 	} else if (a->kind == SESSION_RACE) {

@@ -34,11 +34,24 @@ bool crowd_is_there(const struct session *s)
 	return s->return_within_ns > 0;
 }
 
+/* A connected replica names a master only while it hears from it, so that master is not frozen. */
+static bool is_queued_at_master(const struct session *s)
+{
+	for (uint32_t i = 0; crowd_is_there(s) && i < s->server_count; i++) {
+		const struct server *v = &s->servers[i];
+
+		if (v->referral != NULL && server_contact(s, v) == CONTACT_ESTABLISHED &&
+		    server_contact(s, v->referral) == CONTACT_HANDSHAKE)
+			return true;
+	}
+	return false;
+}
+
 struct reconnect_pace session_pace(const struct session *s)
 {
 	return (struct reconnect_pace){s->lease_end_ns, crowd_is_there(s),
 				       server_may_be_balancer(s, &s->servers[s->link_server]),
-				       newcomer_keeps_handshake(s)};
+				       newcomer_keeps_handshake(s) || is_queued_at_master(s)};
 }
 
 int64_t crowd_bound_ns(const struct session *s, int64_t pause_ns)
@@ -64,6 +77,11 @@ int64_t crowd_retry_ns(const struct session *s)
 	if (!crowd_is_there(s) || !is_calm(s))
 		return 0;
 	return s->now_ns < s->lease_end_ns ? pause_ns : 2 * pause_ns;
+}
+
+int64_t crowd_poll_ns(const struct session *s)
+{
+	return crowd_bound_ns(s, time_earlier(crowd_retry_ns(s), 2 * s->return_within_ns));
 }
 
 int64_t crowd_queue_ns(const struct session *s, int64_t since_ns)
@@ -108,6 +126,8 @@ int64_t crowd_dial_at_ns(const struct session *s)
 		reached += contact != CONTACT_NONE && !server_is_dead_end(s, &s->servers[i]) &&
 			   (i != s->link_server || is_attaching);
 	}
+	if (is_queued_at_master(s) && !server_may_be_balancer(s, &s->servers[0]))
+		return TIME_NEVER;
 	if (s->dialled_ns == 0 || reached == 0 ||
 	    (!crowd_is_there(s) && handshakes < SLOW_HANDSHAKES &&
 	     !(is_attaching && reached > handshakes)))

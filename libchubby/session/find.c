@@ -131,13 +131,16 @@ static bool question_postpone(struct session *s, struct server *v)
 	int64_t at_ns = server_contact(s, v) == CONTACT_NONE
 				? time_later(crowd_dial_at_ns(s), newcomer_dial_at_ns(s))
 				: 0;
+	int64_t check_ns = time_later(DIAL_CHECK_NS, crowd_poll_ns(s));
 
-	if (crowd_has_asked_enough(s))
+	if (crowd_has_asked_enough(s)) {
 		at_ns = TIME_NEVER;
+		check_ns = DIAL_CHECK_NS;
+	}
 	if (s->now_ns >= at_ns)
 		return false;
 	/* The postponed servers are dialled in a random order, with the lost master last. */
-	v->ask_at_ns = time_earlier(at_ns, s->now_ns + DIAL_CHECK_NS) +
+	v->ask_at_ns = time_earlier(at_ns, s->now_ns + check_ns) +
 		       (v == &s->servers[s->link_server]
 				? ASK_NEXT_NS
 				: rng_between(&s->rng, 0, ASK_NEXT_NS / 2));
@@ -234,6 +237,8 @@ static void master_named(struct session *s, struct server *teller, uint32_t mast
 							     crowd_queue_ns(s, s->now_ns));
 
 		pause_ns = time_later(pause_ns, newcomer_ask_again_ns(s));
+		if (server_contact(s, &s->servers[master]) == CONTACT_HANDSHAKE)
+			pause_ns = time_later(pause_ns, 2 * crowd_poll_ns(s));
 		teller->ask_at_ns = s->now_ns + rng_between(&s->rng, pause_ns / 2, pause_ns);
 		return;
 	}

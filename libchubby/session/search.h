@@ -50,6 +50,8 @@ int64_t crowd_ask_after_ns(const struct session *s, uint32_t asked);
 void crowd_put_off(struct session *s, bool was_live);
 /* Returns the least pause before a server that did not help is asked again. */
 int64_t crowd_retry_ns(const struct session *s);
+/* Returns the least pause between two checks by a session that waits for a handshake. */
+int64_t crowd_poll_ns(const struct session *s);
 /* Whether a call has come since, so that the attempt must begin now. */
 bool crowd_is_left(const struct session *s);
 void crowd_leave(struct session *s);

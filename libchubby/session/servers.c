@@ -170,3 +170,10 @@ bool server_keeps_name(const struct session *s, const struct server *v)
 	}
 	return true;
 }
+
+/* An address that the cell does not advertise may be the only route to the master. */
+bool session_spares_server(const struct session *s, uint32_t server)
+{
+	return server < s->server_count && crowd_is_there(s) && !s->seeking &&
+	       s->servers[server].member && !find_is_linked(s, server);
+}

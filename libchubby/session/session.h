@@ -288,6 +288,9 @@ uint32_t session_calls_sent(const struct session *s);
 /* The end of the lease on this side; 0 before there is one. */
 int64_t session_lease_end(const struct session *s);
 const char *session_server(const struct session *s, uint32_t server);
+/* After SESSION_CONNECT, returns whether an unanswered handshake with that server has become
+ * unnecessary. Any index is allowed. */
+bool session_spares_server(const struct session *s, uint32_t server);
 /* The id (WIRE_CELL_ID_BYTES) of the cell to which all servers of the application belong, as far
  * as they answered; NULL: not known. */
 const uint8_t *session_agreed(const struct session *s);

@@ -186,7 +186,8 @@ struct standby {
 	int64_t at_ns;    /* when the next replica is visited; 0: not planned */
 	int64_t pause_ns; /* before the first visit after an interruption */
 	uint32_t next;
-	bool has_held; /* since the last visit */
+	bool has_visited; /* it has asked for a standby connection */
+	bool has_held;    /* since the last visit */
 };
 
 struct session {

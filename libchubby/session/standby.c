@@ -63,6 +63,17 @@ static bool standby_is_useful(const struct session *s)
 	       !s->by_socket;
 }
 
+/* After a restart of the whole cell, every client needs a handshake for its session first. */
+static bool has_lost_all(const struct session *s)
+{
+	if (s->link_state != LINK_NONE || !s->standby.has_visited)
+		return false;
+	for (uint32_t i = 0; i < s->server_count; i++)
+		if (server_contact(s, &s->servers[i]) == CONTACT_ESTABLISHED)
+			return false;
+	return true;
+}
+
 void standby_tick(struct session *s)
 {
 	struct standby *b = &s->standby;
@@ -71,8 +82,8 @@ void standby_tick(struct session *s)
 	if (!standby_is_useful(s) || !b->has_held) {
 		b->at_ns = 0;
 		/* After a failover, the other clients still need the replicas' time, and more of it
-		 * if this one has missed its lease. */
-		if (s->state == SESSION_JEOPARDY)
+		 * if this one has missed its lease, or lost all its connections. */
+		if (s->state == SESSION_JEOPARDY || has_lost_all(s))
 			b->pause_ns = renewal_standby_period_ns(s->return_within_ns);
 	} else if (b->at_ns == 0) {
 		b->next = (uint32_t)rng_below(&s->rng, s->server_count);
@@ -80,6 +91,7 @@ void standby_tick(struct session *s)
 		b->pause_ns = s->return_within_ns;
 	} else if (s->now_ns >= b->at_ns) {
 		b->pause_ns = s->return_within_ns;
+		b->has_visited = true;
 		standby_visit(s);
 		standby_schedule(s, 0);
 		b->has_held = session_is_holder(s);

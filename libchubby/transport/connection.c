@@ -265,6 +265,25 @@ void transport_redial(struct transport_user *u, const char *address)
 	}
 }
 
+void transport_withdraw(struct transport_user *u, const char *address)
+{
+	struct connection *c = u->own_connection ? u->connections : u->transport->connections;
+
+	for (; c != NULL; c = c->next) {
+		bool is_needed = c->mux != NULL || c->kept_until_ns != 0;
+
+		if (c->tls == NULL || c->heard_ns != 0 || c->challenger != NULL ||
+		    !leads_to(c, u, address, 0))
+			continue;
+		for (const struct question *q = c->questions; q != NULL; q = q->next)
+			is_needed = is_needed || q->user != u || q->followers != NULL;
+		if (is_needed)
+			continue;
+		connection_fail(c, "another replica answered first");
+		c->retired = true;
+	}
+}
+
 /* ---- dialling ------------------------------------------------------------------------------- */
 
 void connection_dial_on(struct connection *c, int64_t now_ns)

@@ -120,6 +120,9 @@ enum contact transport_contact(const void *user, const char *address);
 void transport_user_pace(struct transport_user *u, struct reconnect_pace pace);
 /* Makes the next call to that address use a new connection, unless the present one is in use. */
 void transport_redial(struct transport_user *u, const char *address);
+/* Closes a TLS connection that still waits in that server's queue, unless another user needs it.
+ * The server then skips its handshake. The user's questions on it fail. */
+void transport_withdraw(struct transport_user *u, const char *address);
 /* Races the connection of a silent link against a new one. Repeat this while the silence lasts. */
 void transport_race(struct transport_user *u, uint64_t number);
 void transport_connect(struct transport_user *u, const char *address, uint64_t number);
