@@ -97,7 +97,7 @@ extern const char status_certificate_advice[];
 
 /* Prints the answer for `count` replicas, and returns the exit code. */
 int can_stop(const struct cli *c, struct chubby_operator *o, const struct replica_id replicas[],
-	     uint32_t count, bool waits);
+	     uint32_t count, bool waits, bool needs_standbys);
 
 /* ---- status_stall.c ------------------------------------------------------------------------- */
 

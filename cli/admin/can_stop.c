@@ -11,12 +11,13 @@
 #define AGAIN_NS (250 * NS_PER_MS)
 /* Under load a follower never has the latest slot, so it gets this long to reach a given one. */
 #define CATCH_UP_NS (2 * NS_PER_S)
+#define PROGRESS_EVERY_NS (30 * NS_PER_S)
 #define REASON_BYTES 768
 
 struct question {
 	const struct replica_id *replicas;
 	uint32_t count;
-	bool waits;
+	bool waits, needs_standbys;
 	uint64_t goal_slot;
 	int64_t settle_until_ns; /* clients get at most this long to connect */
 	int64_t goal_ns;         /* when the goal was set; 0: never */
@@ -28,6 +29,7 @@ struct question {
 struct verdict {
 	enum error error; /* OK: yes; BUSY: no; otherwise the question cannot be answered */
 	uint32_t remaining, lagging, quorum;
+	int64_t standby_wait_ns; /* 0: the answer does not depend on standby connections */
 	char reason[REASON_BYTES];
 };
 
@@ -111,13 +113,40 @@ static bool master_is_hidden(const struct question *q, struct verdict *v)
 	return blame_tool(q, &s, quorum_set_of(&s.view, s.view.master), v);
 }
 
+/* Turns a yes into a no until each voter that would remain has run for as long as the holders take
+ * to open their standby connections. */
+static void await_standbys(const struct question *q, struct verdict *v)
+{
+	const struct reply *r = &q->master->reply;
+	const int64_t settle_ns = renewal_settle_ns(
+		renewal_return_within_ns(r->status.session_count - r->status.guest_count));
+
+	if (v->error != ERROR_OK || !q->needs_standbys)
+		return;
+	for (uint32_t i = 0; i < r->status.replica_count; i++) {
+		const struct wire_replica_status *s = &r->status.replicas[i];
+		const struct asked *a = status_answer_of(q->asked, q->asked_count, s->id);
+
+		if (a == NULL || !status_counts(s) || is_named(q, s->id) ||
+		    settle_ns - a->reply.status.uptime_ns <= v->standby_wait_ns)
+			continue;
+		v->error = ERROR_BUSY;
+		v->standby_wait_ns = settle_ns - a->reply.status.uptime_ns;
+		(void)snprintf(v->reason, sizeof(v->reason),
+			       "clients need another %lld s to open their standby connections to "
+			       "replica %u%s",
+			       (long long)((v->standby_wait_ns + NS_PER_S - 1) / NS_PER_S), s->id.n,
+			       q->waits ? "" : "; use --wait");
+	}
+}
+
 /* Turns a yes into a no while clients are connecting to a voter that would remain, or to the
  * master. */
 static void await_clients(const struct question *q, struct verdict *v)
 {
 	const struct reply *r = &q->master->reply;
 
-	if (v->error != ERROR_OK || clock_now_ns() >= q->settle_until_ns)
+	if (v->error != ERROR_OK || (!q->needs_standbys && clock_now_ns() >= q->settle_until_ns))
 		return;
 	for (uint32_t i = 0; i < r->status.replica_count; i++) {
 		const struct wire_replica_status *s = &r->status.replicas[i];
@@ -164,6 +193,7 @@ static void judge_members(struct question *q, struct verdict *v)
 		q->goal_ns = clock_now_ns();
 	}
 	judge_quorum(q, v);
+	await_standbys(q, v);
 	await_clients(q, v);
 }
 
@@ -212,7 +242,15 @@ static bool may_change(const struct verdict *v)
 	return v->error == ERROR_BUSY || v->error == ERROR_UNAVAILABLE;
 }
 
-static int show(const struct cli *c, const struct verdict *v)
+static json_t *verdict_json(const struct question *q, const struct verdict *v)
+{
+	return json_pack("{s:b, s:s, s:i, s:i, s:o*}", "can_stop", v->error == ERROR_OK, "reason",
+			 v->reason, "remaining", (int)v->remaining, "quorum", (int)v->quorum,
+			 "standby_wait_ms",
+			 q->needs_standbys ? json_integer(v->standby_wait_ns / NS_PER_MS) : NULL);
+}
+
+static int show(const struct cli *c, const struct question *q, const struct verdict *v)
 {
 	const bool is_safe = v->error == ERROR_OK;
 
@@ -220,15 +258,13 @@ static int show(const struct cli *c, const struct verdict *v)
 		say("%s", v->reason);
 	else if (!c->json)
 		printf("%s: %s\n", is_safe ? "yes" : "no", v->reason);
-	else if (print_json(json_pack("{s:b, s:s, s:i, s:i}", "can_stop", is_safe, "reason",
-				      v->reason, "remaining", (int)v->remaining, "quorum",
-				      (int)v->quorum)) != 0)
+	else if (print_json(verdict_json(q, v)) != 0)
 		return 1;
 	return is_safe ? 0 : error_exit_code(v->error);
 }
 
 int can_stop(const struct cli *c, struct chubby_operator *o, const struct replica_id replicas[],
-	     uint32_t count, bool waits)
+	     uint32_t count, bool waits, bool needs_standbys)
 {
 	const int64_t limit_ns = c->settings.timeout_ms * NS_PER_MS;
 	const int64_t until_ns = limit_ns >= 0 ? clock_now_ns() + limit_ns : TIME_NEVER;
@@ -236,8 +272,10 @@ int can_stop(const struct cli *c, struct chubby_operator *o, const struct replic
 	struct question q = {.replicas = replicas,
 			     .count = count,
 			     .waits = waits,
+			     .needs_standbys = needs_standbys,
 			     .settle_until_ns = clock_now_ns() + RENEWAL_SETTLE_MAX_NS};
 	char said[REASON_BYTES] = "";
+	int64_t progress_at_ns = 0;
 
 	for (;;) {
 		const struct verdict v = judge(c, o, &q, timeout_ns);
@@ -246,10 +284,14 @@ int can_stop(const struct cli *c, struct chubby_operator *o, const struct replic
 					  now_ns < q.goal_ns + CATCH_UP_NS;
 
 		if (!may_change(&v) || (!may_catch_up && (!waits || now_ns >= until_ns)))
-			return show(c, &v);
+			return show(c, &q, &v);
 		if (!may_catch_up) {
-			if (strcmp(said, v.reason) != 0)
+			const bool counts_down = v.standby_wait_ns > 0;
+
+			if (counts_down ? now_ns >= progress_at_ns : strcmp(said, v.reason) != 0) {
 				say("waiting: %s", v.reason);
+				progress_at_ns = counts_down ? now_ns + PROGRESS_EVERY_NS : 0;
+			}
 			memcpy(said, v.reason, sizeof(said));
 			q.goal_ns = 0;
 		}

@@ -20,13 +20,15 @@
 #define VERSION_TIMEOUT_NS (3 * NS_PER_S)
 
 static struct {
-	bool learner, wait;
+	bool learner, wait, standbys;
 } options;
 
 static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.learner, "learner",
 		    "add the replica as a non-voter until it is promoted"),
 	OPTION_FLAG(options.wait, "wait", "can-stop: wait until the answer is yes"),
+	OPTION_FLAG(options.standbys, "standbys",
+		    "can-stop: allow time for all standby connections"),
 	{0},
 };
 
@@ -519,7 +521,8 @@ static int ask_can_stop(const struct cli *c, struct chubby_operator *o)
 
 	for (uint32_t i = 0; i < count && status == 0; i++)
 		status = parse_replica(c->arguments[i + 1], &replicas[i]);
-	return status != 0 ? status : can_stop(c, o, replicas, count, options.wait);
+	return status != 0 ? status
+			   : can_stop(c, o, replicas, count, options.wait, options.standbys);
 }
 
 static const struct verb verbs[] = {
@@ -563,8 +566,8 @@ static int member_main(const struct cli *c)
 			say("usage: chubby member %s%s", v->name, v->arguments);
 			return EXIT_USAGE;
 		}
-		if (options.wait && v->run != ask_can_stop) {
-			say("--wait is only for can-stop");
+		if ((options.wait || options.standbys) && v->run != ask_can_stop) {
+			say("--%s is only for can-stop", options.wait ? "wait" : "standbys");
 			return EXIT_USAGE;
 		}
 		return run(c, v);

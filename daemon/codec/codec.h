@@ -80,6 +80,7 @@ struct codec_gossip {
 	/* See engine/clock/clock_trust.h; 0: its wall clock is trusted. */
 	int64_t wall_jump_ms, wall_distrust_ms;
 	bool stop_asked, stop_claimed, needs_receiver, settling; /* see engine/health/stop_wait.c */
+	bool awaits_standbys;                                    /* likewise */
 	bool serves, tells_serves;                               /* see engine/horizon.c */
 	/* The members that it does not hear, with one replica id in each nonzero byte. */
 	uint64_t unheard;

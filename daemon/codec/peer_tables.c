@@ -145,6 +145,7 @@ static const struct field gossip_rows[] = {
 	U64(Gossip, unheard, codec_gossip, unheard),
 	BOOL(Gossip, quorum_prompt, codec_gossip, quorum_prompt),
 	U32(Gossip, suspect_handovers, codec_gossip, suspect_handovers),
+	BOOL(Gossip, awaits_standbys, codec_gossip, awaits_standbys),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 

@@ -147,6 +147,7 @@ static const struct setting settings[] = {
 	     .check = directories_trouble),
 	TIME("client-expiry-warning", client_expiry_warning_s, .live = true, .allows_zero = true),
 	TIME("stop-wait", stop_wait_s, .live = true, .allows_zero = true),
+	FLAG("stop-wait-standbys", stop_wait_standbys, .live = true),
 	FLAG("insecure-plaintext-beyond-loopback", insecure_plaintext_beyond_loopback),
 	FLAG("plaintext-web-beyond-loopback", plaintext_web_beyond_loopback),
 	WORD("web-pages", web_pages, .words = pages_words),

@@ -66,9 +66,10 @@ struct config {
 	int64_t backup_keep;
 	char *audit_log; /* owned; a file that says who did what; NULL: none */
 	int64_t audit_keep;
-	int64_t stop_wait_s;   /* how long SIGTERM may wait for the quorum; 0: it does not wait */
-	bool trust_last_write; /* a torn last write counts as never acknowledged */
-	bool distrust_disk;    /* a power cut may cost what the disk reported as durable */
+	int64_t stop_wait_s;     /* how long SIGTERM may wait for the quorum; 0: it does not wait */
+	bool stop_wait_standbys; /* SIGTERM also waits for all standby connections */
+	bool trust_last_write;   /* a torn last write counts as never acknowledged */
+	bool distrust_disk;      /* a power cut may cost what the disk reported as durable */
 	bool tls_refuse_in_handshake;            /* for clients without an accepted certificate */
 	bool insecure_plaintext_beyond_loopback; /* for all ports */
 	bool plaintext_web_beyond_loopback;      /* for the web pages alone */

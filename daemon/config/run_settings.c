@@ -38,6 +38,7 @@ static const struct option options[] = {
 	{"client-expiry-warning", required_argument, NULL, 0},
 	{"wait-alert-directories", required_argument, NULL, 0},
 	{"stop-wait", required_argument, NULL, 0},
+	{"stop-wait-standbys", required_argument, NULL, 0},
 	{"core-files", required_argument, NULL, 0},
 	{"insecure-plaintext-beyond-loopback", required_argument, NULL, 0},
 	{"plaintext-web-beyond-loopback", required_argument, NULL, 0},

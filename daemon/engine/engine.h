@@ -178,8 +178,10 @@ void engine_tick(struct engine *e, struct engine_time at);
 int64_t engine_next_tick(const struct engine *e, struct engine_time at);
 
 /* Requests a shutdown. The replica keeps serving while the quorum needs it, for at most `wait_ns`.
+ * With `waits_for_standbys`, it also waits for all standby connections to the other voters.
  * A second request ends the wait. Once engine_may_stop() is true, the host hands over. */
-void engine_stop_ask(struct engine *e, struct engine_time at, int64_t wait_ns);
+void engine_stop_ask(struct engine *e, struct engine_time at, int64_t wait_ns,
+		     bool waits_for_standbys);
 bool engine_stop_is_delayed(const struct engine *e);
 bool engine_may_stop(const struct engine *e);
 /* Hands mastership over, since the process is about to end. */

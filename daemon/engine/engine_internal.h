@@ -168,6 +168,7 @@ struct transfer {
 struct stop_wait {
 	enum stop_phase { STOP_NONE, STOP_WAITING, STOP_CLAIMED, STOP_RELEASED } phase;
 	int64_t asked_ns, check_at_ns, claimed_ns, until_ns;
+	bool waits_for_standbys;
 	struct slot goal;        /* a peer that has this slot counts as caught up */
 	char why[TROUBLE_BYTES]; /* why the shutdown is delayed; empty: it is not */
 };

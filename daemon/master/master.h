@@ -94,6 +94,7 @@
 #include "cell/cell.h"
 #include "master/referrals.h"
 #include "wire/message.h"
+#include "wire/renewal.h"
 
 /* Limits of the whole cell, and of one session. Beyond them: RESOURCE_EXHAUSTED with a retry hint.
  * These limits never refuse peers, KeepAlive, Release, Cancel or session ends; release_has_room()
@@ -127,11 +128,6 @@
 /* Longest lease that a client gets at its request; see "Leases under load". */
 #define MASTER_LEASE_ASKED_MAX_NS (CELL_SESSION_LEASE_MAX_NS - NS_PER_MS)
 #define MASTER_STRETCH_SESSIONS 20000
-#define MASTER_RETURN_MAX_NS (60 * NS_PER_S)
-/* Average distance at which clients come to a new master if they have nothing to ask. Up to
- * MASTER_RETURN_CROWD clients need no distance. */
-#define MASTER_RETURN_APART_NS (1 * NS_PER_MS)
-#define MASTER_RETURN_CROWD 100u
 #define MASTER_MARK_EVERY_NS (3 * NS_PER_S)
 #define MASTER_SILENT_NS (2 * NS_PER_S)
 #define MASTER_IDLE_NS (60 * NS_PER_S)
@@ -361,6 +357,9 @@ void master_referral_news_heard(struct master *m, int64_t now_ns, const struct r
 /* Returns whether many clients are still connecting to this replica: they open their standby
  * connections after its start, and return to it after its election. */
 bool master_clients_settle(const struct master *m, int64_t now_ns);
+/* Returns whether holders are still opening their standby connections to this replica. Unlike the
+ * function above, it does not give up after RENEWAL_SETTLE_MAX_NS. */
+bool master_awaits_standbys(const struct master *m, int64_t now_ns);
 /* Tells that a client's request has arrived which another layer answers. */
 void master_client_arrived(struct master *m, int64_t now_ns);
 

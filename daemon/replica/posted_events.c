@@ -181,10 +181,11 @@ void replica_handle_posted(struct replica *r, struct posted_event *p)
 		backups_answer(r, p->piece, p->error, p->text, buffer_view(&p->data));
 		break;
 	case POST_STOP:
-		engine_stop_ask(r->engine, replica_time(), r->config->stop_wait_s * NS_PER_S);
+		engine_stop_ask(r->engine, replica_time(), r->config->stop_wait_s * NS_PER_S,
+				r->config->stop_wait_standbys);
 		break;
 	case POST_STOP_NOW:
-		engine_stop_ask(r->engine, replica_time(), 0);
+		engine_stop_ask(r->engine, replica_time(), 0, false);
 		break;
 	case POST_RELOAD:
 		replica_reload(r);

@@ -13,8 +13,13 @@
 #define RENEWAL_HOLDER_MIN_NS (2 * NS_PER_S)
 #define RENEWAL_STANDBY_MIN_NS (5 * NS_PER_S)
 #define RENEWAL_STANDBY_MAX_NS (300 * NS_PER_S)
-/* The longest time for which a planned stop waits for clients to settle. */
+/* The longest time for which a planned stop waits for clients to settle, by default. */
 #define RENEWAL_SETTLE_MAX_NS (60 * NS_PER_S)
+/* Average distance at which clients come to a new master if they have nothing to ask. Up to
+ * MASTER_RETURN_CROWD clients need no distance. */
+#define MASTER_RETURN_APART_NS (1 * NS_PER_MS)
+#define MASTER_RETURN_CROWD 100u
+#define MASTER_RETURN_MAX_NS (60 * NS_PER_S)
 
 /* Returns the time from one renewal to the next. A holder, which includes waiters and the owners of
  * ephemeral nodes, renews after a sixth of its lease. It thus survives an outage of three quarters
@@ -25,6 +30,16 @@ static inline int64_t renewal_interval_ns(int64_t lease_ns, bool is_holder)
 
 	return is_holder ? time_earlier(relaxed_ns, time_later(lease_ns / 6, RENEWAL_HOLDER_MIN_NS))
 			 : relaxed_ns;
+}
+
+/* Returns the time over which the master asks this many sessions to spread their return. */
+static inline int64_t renewal_return_within_ns(uint64_t sessions)
+{
+	if (sessions <= MASTER_RETURN_CROWD)
+		return 0;
+	if (sessions - MASTER_RETURN_CROWD >= MASTER_RETURN_MAX_NS / MASTER_RETURN_APART_NS)
+		return MASTER_RETURN_MAX_NS;
+	return (int64_t)(sessions - MASTER_RETURN_CROWD) * MASTER_RETURN_APART_NS;
 }
 
 /* Returns the period within which each holder opens, or restores, a standby connection to every
@@ -45,9 +60,7 @@ static inline int64_t renewal_settle_ns(int64_t return_within_ns)
 {
 	const int64_t period_ns = renewal_standby_period_ns(return_within_ns);
 
-	return period_ns == 0 ? 0
-			      : time_earlier(period_ns + 2 * (return_within_ns + NS_PER_S),
-					     RENEWAL_SETTLE_MAX_NS);
+	return period_ns == 0 ? 0 : period_ns + 2 * (return_within_ns + NS_PER_S);
 }
 
 #endif

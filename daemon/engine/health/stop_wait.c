@@ -12,7 +12,8 @@
  * claim therefore sees all other claims, and leaves a quorum. test/model/stop.c checks this.
  *
  * In a large cell, a stop also waits while clients are connecting to a replica that has just
- * started or been elected. Another failover would otherwise add to their handshakes.
+ * started or been elected. Another failover would otherwise add to their handshakes. That wait is
+ * limited to a minute, unless stop-wait-standbys is set.
  *
  * Only availability depends on these rules: consensus is safe whenever a replica stops.
  */
@@ -93,13 +94,16 @@ bool engine_is_settling(const struct engine *e, int64_t now_ns)
 static uint32_t settling_voter(const struct engine *e, const struct paxos_membership *m,
 			       int64_t now_ns)
 {
-	if (now_ns - e->stop_wait.asked_ns >= RENEWAL_SETTLE_MAX_NS)
+	const struct stop_wait *s = &e->stop_wait;
+
+	if (!s->waits_for_standbys && now_ns - s->asked_ns >= RENEWAL_SETTLE_MAX_NS)
 		return 0;
 	for (uint32_t i = 0; i < e->peer_count; i++) {
 		const struct engine_peer *p = &e->peers[i];
 
 		if (is_voter(m, p->replica) && engine_peer_is_alive(p, now_ns) && p->told &&
-		    p->gossip.settling && !p->gossip.stop_claimed)
+		    (p->gossip.settling || (s->waits_for_standbys && p->gossip.awaits_standbys)) &&
+		    !p->gossip.stop_claimed)
 			return p->replica.n;
 	}
 	return e->epoch.n != 0 && engine_is_settling(e, now_ns) ? e->config.self.n : 0;
@@ -226,14 +230,17 @@ void stop_wait_tell(const struct engine *e, const struct engine_peer *to, int64_
 	g->stop_asked = e->stop_wait.phase != STOP_NONE;
 	g->stop_claimed = e->stop_wait.phase >= STOP_CLAIMED;
 	g->settling = engine_is_settling(e, now_ns);
+	g->awaits_standbys = e->master != NULL && master_awaits_standbys(e->master, now_ns);
 	/* Older versions read this instead of `unheard`. */
 	g->needs_receiver = reached < membership_majority(m);
 }
 
-void engine_stop_ask(struct engine *e, struct engine_time at, int64_t wait_ns)
+void engine_stop_ask(struct engine *e, struct engine_time at, int64_t wait_ns,
+		     bool waits_for_standbys)
 {
 	const bool waits = wait_ns > 0 && e->stop_wait.phase == STOP_NONE;
 
+	e->stop_wait.waits_for_standbys = waits_for_standbys;
 	e->stop_wait.until_ns = at.now_ns + wait_ns;
 	e->stop_wait.check_at_ns = e->stop_wait.asked_ns = at.now_ns;
 	phase_set(e, waits ? STOP_WAITING : STOP_RELEASED, at.now_ns);

@@ -17,19 +17,20 @@
 
 int64_t return_within_ns(const struct master *m)
 {
-	uint64_t count = own_session_count(m);
+	return renewal_return_within_ns(own_session_count(m));
+}
 
-	if (count <= MASTER_RETURN_CROWD)
-		return 0;
-	return time_earlier((int64_t)(count - MASTER_RETURN_CROWD) * MASTER_RETURN_APART_NS,
-			    MASTER_RETURN_MAX_NS);
+bool master_awaits_standbys(const struct master *m, int64_t now_ns)
+{
+	return now_ns - m->config.started_ns < renewal_settle_ns(return_within_ns(m));
 }
 
 bool master_clients_settle(const struct master *m, int64_t now_ns)
 {
 	const int64_t within_ns = return_within_ns(m);
 
-	if (now_ns - m->config.started_ns < renewal_settle_ns(within_ns))
+	if (now_ns - m->config.started_ns < RENEWAL_SETTLE_MAX_NS &&
+	    master_awaits_standbys(m, now_ns))
 		return true;
 	return m->serving && within_ns > 0 &&
 	       m->session_now_ns < time_later(m->takeover.began_ns + within_ns + MASTER_SILENT_NS,

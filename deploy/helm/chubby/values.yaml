@@ -84,6 +84,7 @@ stopWaitSeconds: 3600
 
 # Further settings of chubbyd, such as lease-ms: 1000. `man chubbyd` lists them.
 # To enable the alert ChubbyLongWait, add wait-alert-directories: "/ls/local/a,/ls/local/b".
+# With more than 5,000 sessions, add stop-wait-standbys: "yes".
 settings: {}
 
 # Gateways for HTTP and ZooKeeper clients.

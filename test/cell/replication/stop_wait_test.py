@@ -4,11 +4,14 @@ import os
 import signal
 import socket
 import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 from lib import cases, doctor, release
 from lib import cell as cells
 from lib.cases import case
 from lib.gray import GrayCell
+from lib.raw import Raw, pb
 
 cases.side_by_side(3)
 DELAYED = "shutdown is delayed because the quorum needs this replica"
@@ -120,6 +123,7 @@ def can_stop():
         c.refuses(64, "usage", "member", "can-stop")
         c.refuses(64, "number", "member", "can-stop", "one")
         c.refuses(64, "only for can-stop", "member", "list", "--wait")
+        c.refuses(64, "--standbys is only for can-stop", "member", "list", "--standbys")
         check_can_stop(c)
 
 
@@ -137,6 +141,43 @@ def older_replicas():
         c.programs[1] = older
         c.start(1)
         check_can_stop(c)
+
+
+def add_sessions(c, count):
+    """Repeats the requests that a failover refuses."""
+    def are_enough():
+        master = Raw(c.clients_at(c.wait_master()))
+        requests = [pb.CreateSessionRequest(lease_ms=60000)] * missing[0]
+        with ThreadPoolExecutor(32) as pool:
+            missing[0] -= sum(pool.map(lambda r: master.call("CreateSession", r).code == "OK",
+                                       requests))
+        return missing[0] == 0
+    missing = [count]
+    cells.wait_for("the sessions", are_enough)
+
+
+@case
+def standbys():
+    """can-stop --standbys waits longer with more sessions, also for an older replica"""
+    older = os.path.join(release.built(), "daemon", "chubbyd")
+    with cells.Cell(3, maker=older, tls=False, started=False) as c:
+        c.start(1, 2, options=["--stop-wait", "1h", "--stop-wait-standbys", "yes"])
+        add_sessions(c, 130)
+        c.programs = {3: older}
+        began = time.monotonic()
+        c.start(3)
+        answer = c.chubby("member", "can-stop", "1", "--wait", "--standbys", "--json")
+        assert json.loads(answer.stdout)["standby_wait_ms"] == 0, answer
+        assert time.monotonic() - began >= 7
+        add_sessions(c, 2000)
+        c.stop(3)
+        began = time.monotonic()
+        c.start(3)
+        answer = wait_answer(c, 75, 'standby connections to replica 3"',
+                             1, "--wait", "--standbys", "--json", "--timeout", "1s")
+        assert "waiting: " in answer.stderr, answer
+        assert json.loads(answer.stdout)["standby_wait_ms"] / 1000 + time.monotonic() - began > 24
+        c.kill(1, 2, 3)
 
 
 @case

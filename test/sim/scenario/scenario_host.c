@@ -153,7 +153,7 @@ static void terminate(struct sim_scenario *s, struct host *h)
 {
 	if (!must_be(s, h, HOST_UP))
 		return;
-	engine_stop_ask(h->engine, sim_host_time(h), 3600 * NS_PER_S);
+	engine_stop_ask(h->engine, sim_host_time(h), 3600 * NS_PER_S, false);
 	sim_host_drain(h);
 }
 
