@@ -194,11 +194,14 @@ static void wait_for_master(struct master *m, struct inbound *in, int64_t wait_n
 	struct open_call *c;
 
 	if (m->find_count >= m->config.limits.held) {
+		hit_by_request(&m->limit_hits, HIT_CELL_WAITING_CALLS, m->config.limits.held,
+			       in->r);
 		reply_error(m, in->call, in->r->kind, ERROR_RESOURCE_EXHAUSTED, NULL);
 		return;
 	}
 	/* The client looks for the master again, as it would have done a moment earlier. */
 	if (locks > LOCKS_ALWAYS && m->early_locks + locks > MASTER_EARLY_LOCKS_MAX) {
+		hit_by_request(&m->limit_hits, HIT_EARLY_LOCKS, MASTER_EARLY_LOCKS_MAX, in->r);
 		not_master(m, in->call, in->r->kind);
 		return;
 	}

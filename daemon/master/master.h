@@ -432,6 +432,8 @@ struct master_counters {
 	uint64_t cache_leases, invalidations, changes_waited; /* since the replica started */
 };
 void master_counters(const struct master *m, struct master_counters *ret_counters);
+/* Returns the limits that clients have reached. The host reports and clears them. */
+struct limit_hits *master_limit_hits(struct master *m);
 
 /* Returns the claim clock as of the latest event, or the logged reading if this replica does not
  * serve. A claim's remaining time is its deadline minus this value. */

@@ -8,6 +8,7 @@
 #include "master/access/access.h"
 #include "master/cache/cache.h"
 #include "master/calls/calls.h"
+#include "master/calls/hits.h"
 #include "master/calls/order.h"
 #include "master/claims/claims.h"
 #include "master/guests/guests.h"
@@ -175,6 +176,7 @@ struct master {
 	struct quota *quotas;              /* by name, owned */
 	uint32_t quota_sweep;              /* size of `quotas` from which idle ones are removed */
 	uint64_t limited[QUOTA_KINDS + 1]; /* refusals; the last one counts those of new sessions */
+	struct limit_hits limit_hits;
 
 	struct lock_waits waits;
 	struct lock_delays delays;

@@ -17,7 +17,7 @@ master_lib = static_library('master',
     'proposals/propose.c', 'proposals/feeds.c', 'cache/leases.c', 'cache/readers.c', 'cache/terms.c',
     'access/access.c', 'access/acl_index.c', 'access/rights.c',
     'census.c', 'proposals/admission.c',
-    'calls/audit.c', 'proposals/batches.c', 'calls/callers.c', 'calls/order.c', 'calls/output.c', 'calls/pending.c', 'calls/quota.c', 'calls/slow.c'),
+    'calls/audit.c', 'proposals/batches.c', 'calls/callers.c', 'calls/hits.c', 'calls/order.c', 'calls/output.c', 'calls/pending.c', 'calls/quota.c', 'calls/slow.c'),
   include_directories: [lib_inc, daemon_inc])
 master_dep = declare_dependency(link_with: master_lib, include_directories: daemon_inc,
   dependencies: [cell_dep, wire_dep])

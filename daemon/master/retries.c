@@ -71,6 +71,8 @@ void master_proposal_refused(struct master *m, const struct moment *at, const st
 	cache_decided(m, at, e);
 	batch_decided(&m->batches, e);
 	c = call_pending(&m->calls, e->origin_number);
+	if (c != NULL && error == ERROR_RESOURCE_EXHAUSTED)
+		hit_by_client(&m->limit_hits, HIT_CELL_CHANGES, 0, c->quota);
 	if (is_retried(m, c, e, error)) {
 		retry_later(m, e);
 	} else if (c != NULL) {

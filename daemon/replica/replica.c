@@ -1,5 +1,6 @@
 /* The loop of one replica, and its end. */
 #include "replica/replica_internal.h"
+#include "support/limit_report.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -204,6 +205,8 @@ static void turn(struct replica *r)
 	replica_log_master_changes(r, now_ns);
 	discovery_turn(r, now_ns);
 	slow_turn(r, now_ns);
+	if (engine_master(r->engine) != NULL)
+		limit_report_hits(master_limit_hits(engine_master(r->engine)), now_ns);
 	net_turn(r->net);
 	reclaim_turn(&r->reclaim, r->engine, r->store, now_ns);
 	replica_board_turn(r, began_ns);

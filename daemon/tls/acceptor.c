@@ -2,6 +2,7 @@
 #include "tls/acceptor.h"
 
 #include "base/clock.h"
+#include "support/limit_report.h"
 
 #include <errno.h>
 #include <sys/epoll.h>
@@ -55,6 +56,7 @@ static void make_room(struct tls_acceptor *a)
 	} else if (oldest != NULL && oldest->queue == QUEUE_NONE && !oldest->delayed &&
 		   oldest->until_ns - TLS_HANDSHAKE_TIMEOUT_NS + HANDSHAKE_STALLED_NS <=
 			   clock_now_ns()) {
+		limit_report(HIT_OPEN_FILES, 0, oldest->address);
 		tls_connection_free(a, oldest);
 	} else {
 		a->callbacks.make_room(a->callbacks.context);
@@ -72,7 +74,11 @@ static void accept_some(struct tls_acceptor *a, int listener)
 				 SOCK_CLOEXEC | SOCK_NONBLOCK);
 
 		if (fd < 0) {
-			if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
+			const int code = errno;
+
+			if (code == EMFILE || code == ENFILE)
+				limit_report(HIT_OPEN_FILES, 0, "");
+			if (code != EAGAIN && code != EINTR && code != ECONNABORTED)
 				watch_listeners(a, false);
 			return;
 		}

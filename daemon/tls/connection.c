@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/os/tcp.h"
-#include "support/log.h"
+#include "support/limit_report.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -102,10 +102,14 @@ static void restart_timeout(struct tls_acceptor *a, struct tls_connection *c, in
 /* A client that waits for this thread is not late. */
 void tls_connection_time_out(struct tls_acceptor *a, struct tls_connection *c, int64_t now_ns)
 {
-	if (c->state == CONNECTION_CLOSING || (c->queue == QUEUE_NONE && !c->delayed))
+	if (c->state == CONNECTION_CLOSING || (c->queue == QUEUE_NONE && !c->delayed)) {
+		if (c->state == CONNECTION_HANDSHAKE)
+			limit_report(HIT_HANDSHAKE_TIME, TLS_HANDSHAKE_TIMEOUT_NS / NS_PER_S,
+				     c->address);
 		tls_connection_free(a, c);
-	else
+	} else {
 		restart_timeout(a, c, now_ns);
+	}
 }
 
 /* ---- begin and end -------------------------------------------------------------------------- */
@@ -126,8 +130,12 @@ void tls_connection_new(struct tls_acceptor *a, int fd, const struct names_place
 {
 	struct tls_connection *c;
 
-	if (a->count[CONNECTION_HANDSHAKE] >= HANDSHAKES_MAX)
-		tls_connection_free(a, a->connections[CONNECTION_HANDSHAKE]);
+	if (a->count[CONNECTION_HANDSHAKE] >= HANDSHAKES_MAX) {
+		struct tls_connection *oldest = a->connections[CONNECTION_HANDSHAKE];
+
+		limit_report(HIT_HANDSHAKES, HANDSHAKES_MAX, oldest->address);
+		tls_connection_free(a, oldest);
+	}
 	(void)tcp_configure(fd, UNACKNOWLEDGED_MS);
 	c = mem_zalloc(sizeof(*c));
 	c->state = CONNECTION_HANDSHAKE;
@@ -258,10 +266,7 @@ static bool pass_decrypted(struct tls_acceptor *a, struct tls_connection *c, int
 	throttle_count(c->throttle, now_ns, counts.frames, size);
 	c->many_calls = counts.frames >= MANY_CALLS_FRAMES;
 	if (!throttle_allows_resets(c->throttle, now_ns, counts.resets)) {
-		if (log_limit_allows(&a->refusals, c->throttle->name, now_ns))
-			log_warning("net: closed a connection of %s at %s, which reset too many "
-				    "streams",
-				    c->throttle->name, c->address);
+		limit_report(HIT_RESETS, client_limits[LIMIT_RESETS_PER_S], c->throttle->name);
 		COUNT(a, closed, 1);
 		return false; /* an open one would use up the rate of the client's others */
 	}

@@ -2,6 +2,7 @@
 #include "tls/acceptor.h"
 
 #include "base/clock.h"
+#include "support/limit_report.h"
 #include "support/log.h"
 
 #include <stdio.h>
@@ -113,7 +114,13 @@ static bool count_for_client(struct tls_acceptor *a, struct tls_connection *c,
 	c->throttle->connections--;
 	c->throttle = throttle_of_client(a, i);
 	c->throttle->connections++;
-	return c->throttle->connections <= client_limits[limit];
+	if (c->throttle->connections <= client_limits[limit])
+		return true;
+	if (i->refusal != NULL)
+		limit_report(HIT_REFUSED_CONNECTIONS, client_limits[limit], c->address);
+	else
+		limit_report(HIT_CONNECTIONS, client_limits[limit], c->throttle->name);
+	return false;
 }
 
 bool tls_handshake_end(struct tls_acceptor *a, struct tls_connection *c)

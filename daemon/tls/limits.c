@@ -1,6 +1,7 @@
 #include "tls/tls.h"
 
-/* To add a limit: a value in `enum client_limit`, a row here, and a comparison where it is used. */
+/* To add a limit: a value in `enum client_limit`, a row here, and a comparison and a
+ * limit_report() where it is used. */
 const int64_t client_limits[CLIENT_LIMITS] = {
 	/* Connections over TLS of one principal. */
 	[LIMIT_CONNECTIONS] = 20000,

@@ -1,5 +1,6 @@
 #include "tls/throttle.h"
 
+#include "support/limit_report.h"
 #include "tls/acceptor.h"
 
 #include <stdio.h>
@@ -84,6 +85,17 @@ static void tick_when_due(struct tls_acceptor *a, const struct throttle *t)
 					   t->used_until_ns - THROTTLE_BURST_NS);
 }
 
+static void report_delay(struct throttle *t, bool is_handshake)
+{
+	const enum limit_kind kind = is_handshake ? HIT_HANDSHAKE_RATE : HIT_CALL_RATE;
+	const int64_t frames = is_handshake ? THROTTLE_HANDSHAKE_FRAMES : 1;
+
+	if (++t->delays == THROTTLE_LOGGED_DELAYS)
+		limit_report(kind, client_limits[LIMIT_FRAMES_PER_S] / frames, t->name);
+	else
+		limit_count(kind);
+}
+
 void throttle_delay(struct tls_acceptor *a, struct tls_connection *c)
 {
 	struct throttle *t = c->throttle;
@@ -96,6 +108,7 @@ void throttle_delay(struct tls_acceptor *a, struct tls_connection *c)
 	else
 		DL_APPEND2(t->delayed, c, delayed_prev, delayed_next);
 	c->delayed = true;
+	report_delay(t, c->state == CONNECTION_HANDSHAKE);
 	tick_when_due(a, t);
 }
 
@@ -146,6 +159,7 @@ void throttles_sweep(struct tls_acceptor *a, int64_t now_ns)
 	struct throttle *t, *next;
 
 	HASH_ITER(hh, a->throttles, t, next) {
+		t->delays = 0;
 		if (t->connections > 0 || t->used_until_ns > now_ns || t->resets_until_ns > now_ns)
 			continue;
 		HASH_DEL(a->throttles, t);

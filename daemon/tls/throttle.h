@@ -22,6 +22,8 @@ struct tls_connection;
 #define THROTTLE_HANDSHAKE_FRAMES 2
 /* The delay for the other connections of a client that reset too many streams. */
 #define THROTTLE_RESETS_DELAY_NS NS_PER_S
+/* Any small burst is delayed, so a client is logged only at this many delays per sweep. */
+#define THROTTLE_LOGGED_DELAYS 50
 
 /* ---- one client: pure ----------------------------------------------------------------------- */
 
@@ -35,6 +37,7 @@ struct throttle {
 	/* For the acceptor. */
 	char name[THROTTLE_NAME_BYTES]; /* the principal, or an address */
 	uint32_t connections;
+	uint32_t delays;                              /* since the last sweep */
 	struct tls_connection *delayed;               /* in the order in which they go on */
 	struct throttle *delayed_prev, *delayed_next; /* in a->delayed, while there are some */
 	UT_hash_handle hh;                            /* in a->throttles, by name */

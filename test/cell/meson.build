@@ -204,6 +204,7 @@ cell_tests = [
   ['owners',           'cell',    120, 'examples'],
   ['paused_job',       'nightly', 200, 'holder examples'],
   ['open_files',       'cell',    240, ''],
+  ['reached_limits',   'cell',    240, ''],
   ['peers',            'cell',    180, 'holder'],
   ['pki',              'cell',    120, ''],
   ['publish',          'cell',    120, ''],

@@ -281,6 +281,7 @@ static void notes_limit(struct master *m, const struct moment *at, struct lease 
 
 	if (HASH_COUNT(l->cache.copies) <= most)
 		return;
+	hit_by_client(&m->limit_hits, HIT_CACHED_COPIES, most, l->quota);
 	while (HASH_COUNT(l->cache.copies) > most - most / FORGOTTEN_PART) {
 		struct cache_note *oldest = l->cache.copies;
 
@@ -314,10 +315,13 @@ static bool offer(struct master *m, const struct inbound *in, struct bytes path,
 	uint16_t bit = names.size > 0 ? (uint16_t)cached_names_bit(names) : NO_BIT;
 	bool depends_on_all = !m->config.access.open || is_absence;
 
-	if (is_barred(m, in->at, path) || (depends_on_all && is_barred(m, in->at, BYTES_NONE)) ||
-	    m->cache.note_count + 2 > limits->copies || m->cache.path_bytes > PATHS_MAX_BYTES ||
-	    in->lease->cache.invalid_count >= limits->copies_of_session)
+	if (is_barred(m, in->at, path) || (depends_on_all && is_barred(m, in->at, BYTES_NONE)))
 		return false;
+	if (m->cache.note_count + 2 > limits->copies || m->cache.path_bytes > PATHS_MAX_BYTES ||
+	    in->lease->cache.invalid_count >= limits->copies_of_session) {
+		hit_by_request(&m->limit_hits, HIT_CACHED_COPIES, 0, in->r);
+		return false;
+	}
 	if (bit != NO_BIT && !terms_allow_names(m, bit)) {
 		terms_ask_names(m, in->at, bit);
 		return false;

@@ -23,14 +23,18 @@
 static const struct limits {
 	const char *what; /* "NAME has 1000 …" */
 	uint32_t of_one, of_all;
+	enum limit_kind hit;
 } limits[QUOTA_KINDS] = {
-	[QUOTA_SESSIONS] = {"sessions", MASTER_SESSIONS_OF_ONE_MAX, MASTER_SESSIONS_MAX},
-	[QUOTA_GUESTS] = {"guests", MASTER_GUESTS_OF_ONE_MAX, MASTER_GUESTS_MAX},
-	[QUOTA_HANDLES] = {"open handles", MASTER_HANDLES_OF_ONE_MAX, UINT32_MAX},
-	[QUOTA_HELD] = {"calls that wait for a lock", MASTER_HELD_OF_ONE_MAX, MASTER_HELD_MAX},
+	[QUOTA_SESSIONS] = {"sessions", MASTER_SESSIONS_OF_ONE_MAX, MASTER_SESSIONS_MAX,
+			    HIT_SESSIONS},
+	[QUOTA_GUESTS] = {"guests", MASTER_GUESTS_OF_ONE_MAX, MASTER_GUESTS_MAX,
+			  HIT_ZOOKEEPER_SESSIONS},
+	[QUOTA_HANDLES] = {"open handles", MASTER_HANDLES_OF_ONE_MAX, UINT32_MAX, HIT_HANDLES},
+	[QUOTA_HELD] = {"calls that wait for a lock", MASTER_HELD_OF_ONE_MAX, MASTER_HELD_MAX,
+			HIT_WAITING_CALLS},
 	[QUOTA_PENDING] = {"changes under way", MASTER_PENDING_OF_ONE_MAX,
-			   MASTER_PENDING_MAX + MASTER_PENDING_RESERVE},
-	[QUOTA_LOST] = {"lost locks", MASTER_LOST_OF_ONE_MAX, MASTER_LOST_MAX},
+			   MASTER_PENDING_MAX + MASTER_PENDING_RESERVE, HIT_CHANGES},
+	[QUOTA_LOST] = {"lost locks", MASTER_LOST_OF_ONE_MAX, MASTER_LOST_MAX, HIT_LOST_LOCKS},
 };
 
 /* Matches "127.0.0.1:4711", "[::1]:4711", and an empty text, if the host does not know the
@@ -210,6 +214,7 @@ bool quota_allows_giving_back(struct master *m, struct inbound *in)
 	if (q == NULL || q->used[QUOTA_PENDING] < most)
 		return true;
 	m->limited[QUOTA_PENDING]++;
+	hit_by_client(&m->limit_hits, HIT_CHANGES, most, q);
 	refuse(m, in, q, most, limits[QUOTA_PENDING].what, RETRY_AFTER_NS);
 	return false;
 }
@@ -225,6 +230,7 @@ bool quota_has_room(struct master *m, struct inbound *in, const struct quota *q,
 	if (!quota_is_reached(q, kind))
 		return true;
 	m->limited[kind]++;
+	hit_by_client(&m->limit_hits, limits[kind].hit, limit_of(q, kind), q);
 	refuse(m, in, q, limit_of(q, kind), limits[kind].what, FULL_RETRY_NS);
 	return false;
 }
@@ -254,12 +260,14 @@ struct quota *quota_for_session(struct master *m, struct inbound *in)
 		return q; /* the cell's own limit is checked as well */
 	if (q->used[QUOTA_SESSIONS] >= limits[QUOTA_SESSIONS].of_one) {
 		m->limited[QUOTA_SESSIONS]++;
+		hit_by_client(&m->limit_hits, HIT_SESSIONS, limits[QUOTA_SESSIONS].of_one, q);
 		refuse(m, in, q, limits[QUOTA_SESSIONS].of_one, limits[QUOTA_SESSIONS].what,
 		       FULL_RETRY_NS);
 		return NULL;
 	}
 	if (crowds_out_others(m->cell, q)) {
 		m->limited[QUOTA_SESSIONS]++;
+		hit_by_client(&m->limit_hits, HIT_SESSIONS, 0, q);
 		reply_error(m, in->call, in->r->kind, ERROR_STORAGE_FULL,
 			    "the cell has reached its capacity, and this client has most of its "
 			    "sessions: close some of them, or delete nodes (see `chubby du`)");
@@ -269,6 +277,8 @@ struct quota *quota_for_session(struct master *m, struct inbound *in)
 		q->paid_ns = in->at->now_ns;
 	if (q->paid_ns + price_ns > in->at->now_ns + burst_ns) {
 		m->limited[QUOTA_KINDS]++;
+		hit_by_client(&m->limit_hits, HIT_NEW_SESSIONS, MASTER_NEW_SESSIONS_OF_ONE_PER_S,
+			      q);
 		refuse(m, in, q, MASTER_NEW_SESSIONS_OF_ONE_PER_S, "new sessions in a second",
 		       q->paid_ns + price_ns - in->at->now_ns - burst_ns);
 		return NULL;

@@ -98,7 +98,8 @@ static bool draft_begin(struct master *m, struct inbound *in, enum entry_kind ki
 	return false;
 }
 
-static bool caller_has_room(struct master *m, const struct quota *q, const struct draft *d)
+static bool caller_has_room(struct master *m, const struct inbound *in, const struct quota *q,
+			    const struct draft *d)
 {
 	const bool is_new = d->entry.kind == ENTRY_CLAIM && d->claim == NULL;
 
@@ -106,9 +107,19 @@ static bool caller_has_room(struct master *m, const struct quota *q, const struc
 	    (quota_is_reached(q, QUOTA_PENDING) ||
 	     (is_new && q->used[QUOTA_PENDING] >= PENDING_NEW_MAX))) {
 		m->limited[QUOTA_PENDING]++;
+		hit_by_client(&m->limit_hits, HIT_CHANGES,
+			      is_new ? PENDING_NEW_MAX : MASTER_PENDING_OF_ONE_MAX, q);
 		return false;
 	}
-	return admission_has_room(&q->admission, &m->calls, m->config.limits.pending, false);
+	if (!admission_has_room(&q->admission, &m->calls, m->config.limits.pending, false)) {
+		hit_by_client(&m->limit_hits, HIT_CELL_CHANGES, m->config.limits.pending, q);
+		return false;
+	}
+	if (changes_are_full(m) && change_may_wait(m, in, &d->entry)) {
+		hit_by_client(&m->limit_hits, HIT_QUEUED_CHANGES, 0, q);
+		return false;
+	}
+	return true;
 }
 
 /* An earlier copy of the request may be in the log, so overload is never a final answer. */
@@ -118,8 +129,7 @@ static void draft_propose(struct master *m, struct inbound *in, struct draft *d)
 	struct quota *q = quota_of_caller(m, in);
 	struct open_call *c;
 
-	if (!caller_has_room(m, q, d) ||
-	    (changes_are_full(m) && change_may_wait(m, in, &d->entry))) {
+	if (!caller_has_room(m, in, q, d)) {
 		claim_reply_retry(m, in->call, in->r->kind,
 				  "too many operations are under way; send the request again");
 		return;

@@ -166,6 +166,10 @@ bool claim_call_queued(struct master *m, const struct moment *at, struct open_ca
 		return true;
 	} else {
 		m->limited[QUOTA_HELD]++;
+		hit_by_client(&m->limit_hits,
+			      m->calls.count > m->config.limits.held ? HIT_CELL_WAITING_CALLS
+								     : HIT_WAITING_CALLS,
+			      0, c->quota);
 		w->expected_ns = m->session_now_ns + CLAIM_RETURN_NS;
 		claim_reply_retry(m, c->call, c->kind,
 				  "the claim is queued, but too many calls are waiting; send the "

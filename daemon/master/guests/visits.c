@@ -64,6 +64,7 @@ static bool may_create(struct master *m, struct inbound *in)
 		return false;
 	}
 	if (cell_guest_count(m->cell) >= m->config.limits.guests) {
+		hit_by_request(&m->limit_hits, HIT_CELL_SESSIONS, m->config.limits.guests, in->r);
 		reply_error(m, in->call, r->kind, ERROR_RESOURCE_EXHAUSTED,
 			    "the cell has reached its limit of ZooKeeper sessions");
 		return false;

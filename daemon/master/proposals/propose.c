@@ -197,6 +197,7 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 		    limit_for(in->lease, PACING_WAITING_MAX_BYTES))
 			return true;
 		full.message = bytes_of_text("too many large writes wait for the log; try again");
+		hit_by_request(&m->limit_hits, HIT_QUEUED_CHANGES, 0, in->r);
 		reply_with(m, in->call, true, &full);
 		return false;
 	}
@@ -204,6 +205,7 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 		return true;
 	if (free_at(&m->cache, c->waiting) - in->at->now_ns > full.retry_after_ns)
 		full.retry_after_ns = free_at(&m->cache, c->waiting) - in->at->now_ns;
+	hit_by_request(&m->limit_hits, HIT_QUEUED_CHANGES, 0, in->r);
 	reply_with(m, in->call, true, &full);
 	return false;
 }

@@ -213,6 +213,8 @@ void wait_request(struct master *m, struct inbound *in)
 		return;
 	}
 	if (m->calls.count >= m->config.limits.held) {
+		hit_by_request(&m->limit_hits, HIT_CELL_WAITING_CALLS, m->config.limits.held,
+			       in->r);
 		reply_error(m, in->call, MESSAGE_WAIT, ERROR_RESOURCE_EXHAUSTED, NULL);
 		return;
 	}

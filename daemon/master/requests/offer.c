@@ -27,6 +27,8 @@ void offer_request(struct master *m, struct inbound *in)
 		return;
 	}
 	if (m->calls.count >= m->config.limits.held) {
+		hit_by_request(&m->limit_hits, HIT_CELL_WAITING_CALLS, m->config.limits.held,
+			       in->r);
 		reply_error(m, in->call, r->kind, ERROR_RESOURCE_EXHAUSTED,
 			    "the cell has too many waiting calls; try again");
 		return;

@@ -36,6 +36,8 @@ struct open_call *open_lock_propose(struct master *m, struct inbound *in, struct
 	if (!acquisition_of(m, in, &in->r->open.acquire, a))
 		return NULL;
 	if (in->lease->open_handles >= MASTER_HANDLES_PER_SESSION_MAX) {
+		hit_by_request(&m->limit_hits, HIT_SESSION_HANDLES, MASTER_HANDLES_PER_SESSION_MAX,
+			       in->r);
 		reply_error(m, in->call, MESSAGE_OPEN, ERROR_RESOURCE_EXHAUSTED, too_many_handles);
 		return NULL;
 	}

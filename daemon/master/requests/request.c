@@ -173,11 +173,16 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 			     (guest != NULL &&
 			      !pacing_admits_guest(&m->cache.pacing, guest->cache.waiting > 0));
 
+	if (!always && is_full)
+		hit_by_request(&m->limit_hits, HIT_CELL_CHANGES, m->config.limits.pending, in->r);
 	/* A gateway disconnects the client of a call that fails, and its return would cost another
 	 * entry. Its session core sends this call again instead. */
 	if (!always && in->method->is_of_gateways &&
 	    (is_full || quota_is_reached(in->lease->quota, QUOTA_PENDING))) {
 		m->limited[QUOTA_PENDING] += !is_full;
+		if (!is_full)
+			hit_by_request(&m->limit_hits, HIT_CHANGES, MASTER_PENDING_OF_ONE_MAX,
+				       in->r);
 		reply_error(m, in->call, in->r->kind, ERROR_UNAVAILABLE,
 			    "too many operations are under way; send the request again");
 		return NULL;
@@ -226,6 +231,9 @@ struct reply plain_reply(struct master *m, const struct open_call *c, const stru
 void reply_to_result(struct master *m, const struct moment *at, const struct open_call *c,
 		     const struct result *r)
 {
+	if (r->error == ERROR_RESOURCE_EXHAUSTED)
+		hit_by_client(&m->limit_hits,
+			      c->kind == MESSAGE_CLAIM ? HIT_CLAIMS : HIT_NODE_USERS, 0, c->quota);
 	if (r->error == ERROR_STORAGE_FULL && c->kind != MESSAGE_CHANGE) {
 		reply_storage_full(m, c, r);
 	} else if (c->method->reply != NULL) {

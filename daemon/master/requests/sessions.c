@@ -41,6 +41,7 @@ void create_session_request(struct master *m, struct inbound *in)
 		return;
 	}
 	if (own_session_count(m) >= m->config.limits.sessions) {
+		hit_by_request(&m->limit_hits, HIT_CELL_SESSIONS, m->config.limits.sessions, in->r);
 		reply_error(m, in->call, r->kind, ERROR_RESOURCE_EXHAUSTED,
 			    "the cell has reached its session limit");
 		return;

@@ -115,6 +115,8 @@ static void watch_call(struct master *m, struct inbound *in, struct watch *w)
 		return;
 	}
 	if (m->calls.count >= m->config.limits.held) {
+		hit_by_request(&m->limit_hits, HIT_CELL_WAITING_CALLS, m->config.limits.held,
+			       in->r);
 		reply_error(m, in->call, MESSAGE_WATCH, ERROR_RESOURCE_EXHAUSTED, NULL);
 		watch_free(m, w);
 		return;

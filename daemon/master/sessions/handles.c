@@ -168,8 +168,11 @@ enum error handle_lookup(struct master *m, struct lease *l, struct bytes token, 
 	}
 	h = handle_find(l, t.number);
 	if (h == NULL && t.epoch.n < m->epoch.n) {
-		if (!gives_back && l->open_handles >= MASTER_HANDLES_PER_SESSION_MAX)
+		if (!gives_back && l->open_handles >= MASTER_HANDLES_PER_SESSION_MAX) {
+			hit_by_client(&m->limit_hits, HIT_SESSION_HANDLES,
+				      MASTER_HANDLES_PER_SESSION_MAX, l->quota);
 			return ERROR_RESOURCE_EXHAUSTED;
+		}
 		if (l->rebuilt.count >= MASTER_REBUILT_REMEMBERED_MAX)
 			forget_rebuilt(m, l);
 		h = handle_insert(m, l, &t);
@@ -229,8 +232,11 @@ enum error handle_add(struct master *m, struct lease *l, struct handle_id number
 	uint8_t *token;
 
 	if (h == NULL) {
-		if (l->open_handles >= MASTER_HANDLES_PER_SESSION_MAX)
+		if (l->open_handles >= MASTER_HANDLES_PER_SESSION_MAX) {
+			hit_by_client(&m->limit_hits, HIT_SESSION_HANDLES,
+				      MASTER_HANDLES_PER_SESSION_MAX, l->quota);
 			return ERROR_RESOURCE_EXHAUSTED;
+		}
 		handle_insert(m, l, &t);
 	} else if (!h->closed && h->uses == uses && cell_node(m->cell, h->instance) == NULL) {
 		/* The open is repeated, and the node that the first answer named was deleted. */

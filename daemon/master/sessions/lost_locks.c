@@ -101,6 +101,7 @@ static void lost_add(struct master *m, struct lease *l, struct hold_name hold, c
 	if (lost != NULL)
 		return;
 	if (!has_room(&m->sessions, l)) {
+		hit_by_client(&m->limit_hits, HIT_LOST_LOCKS, 0, l->quota);
 		l->got_all_pushes = false;
 		return;
 	}

@@ -5,6 +5,7 @@
 #include "base/os/place.h"
 #include "base/table.h"
 #include "net/compat/compat.h"
+#include "support/limit_report.h"
 
 #include <fcntl.h>
 #include <grpc/grpc_posix.h>
@@ -182,6 +183,12 @@ static bool bind_to_new_address(int fd, char ret_uri[NAME_BYTES])
 		    (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + strlen(name))) == 0;
 }
 
+static int report_no_descriptors(const struct client_identity *identity)
+{
+	limit_report(HIT_OPEN_FILES, descriptors_limit(), (const char *)identity->address.data);
+	return -1;
+}
+
 int connections_give_pair(struct connections *c, grpc_server *server,
 			  struct client_identity *identity, int *ret_own_end)
 {
@@ -189,14 +196,14 @@ int connections_give_pair(struct connections *c, grpc_server *server,
 	int pair[2], number = -1;
 
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0)
-		return -1;
+		return report_no_descriptors(identity);
 	if (c->naming == NAMING_BY_DESCRIPTOR || bind_to_new_address(pair[0], uri))
 		number = renumber(c, pair[1], c->naming == NAMING_BY_DESCRIPTOR ? SKIPS_MAX : 0);
 	else
 		close(pair[1]);
 	if (number < 0) {
 		close(pair[0]);
-		return -1;
+		return report_no_descriptors(identity);
 	}
 	give(c, server, number, DESCRIPTORS_RELAYED, uri, identity);
 	*ret_own_end = pair[0];
@@ -209,8 +216,9 @@ int connections_give(struct connections *c, grpc_server *server, int fd,
 	const int number = renumber(c, fd, 0);
 
 	CHECK(c->naming == NAMING_BY_DESCRIPTOR);
-	if (number >= 0)
-		give(c, server, number, 1, "", identity);
+	if (number < 0)
+		return report_no_descriptors(identity);
+	give(c, server, number, 1, "", identity);
 	return number;
 }
 

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/table.h"
+#include "support/limit_report.h"
 #include "support/log.h"
 #include "support/log_limit.h"
 
@@ -282,6 +283,7 @@ void descriptors_make_room(struct descriptors *d)
 
 	pthread_mutex_lock(&d->lock);
 	note_limit_reached(d);
+	limit_count(HIT_OPEN_FILES); /* descriptors_notice() logs it */
 	/* A socket that gRPC is slow to close must not hold up the others. */
 	DL_FOREACH(d->lists[SOCKET_CLOSING], s)
 		closing += now_ns - s->since_ns < IDLE_GRACE_NS;

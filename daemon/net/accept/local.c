@@ -5,7 +5,7 @@
  */
 #include "net/accept/accept.h"
 
-#include "support/log.h"
+#include "support/limit_report.h"
 #include "net/accept/connections.h"
 #include "net/accept/local_count.h"
 #include "net/accept/local_relay.h"
@@ -27,7 +27,6 @@ struct local {
 	struct connections *connections;
 	struct local_relay *relay; /* owned; NULL: gRPC gets the clients' own sockets */
 	struct local_count count;
-	struct log_limit refusals;
 };
 
 /* Whether another process listens there. Removes the socket of a process that was killed. */
@@ -86,16 +85,9 @@ static enum error listen_at(struct local *l, const char *path, char **ret_troubl
 /* Refuses a user that has too many connections, so that descriptors are left for the others. */
 static bool is_admitted(struct local *l, const struct client_identity *client)
 {
-	int64_t now_ns = clock_now_ns();
-	char message[96];
-
-	if (local_count_admits(&l->count, client, now_ns))
+	if (local_count_admits(&l->count, client, clock_now_ns()))
 		return true;
-	snprintf(message, sizeof(message), "%s, who has %u open",
-		 (const char *)client->principal.data, l->count.max);
-	if (log_limit_allows(&l->refusals, message, now_ns))
-		log_warning("net: refused a connection of %s, of %s",
-			    (const char *)client->address.data, message);
+	limit_report(HIT_LOCAL_CONNECTIONS, l->count.max, (const char *)client->principal.data);
 	return false;
 }
 

@@ -29,6 +29,7 @@
 #include "base/os/tcp.h"
 #include "base/time.h"
 #include "net/accept/connections.h"
+#include "support/limit_report.h"
 
 /* The most connections that gRPC has, and whose first call is awaited. */
 #define OPENING_MAX 32
@@ -242,11 +243,16 @@ static bool accept_some(struct plain_acceptor *a, int listener)
 		if (!has_room(a, listener))
 			return false;
 		fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+		if (fd < 0 && (errno == EMFILE || errno == ENFILE)) {
+			limit_report(HIT_OPEN_FILES, descriptors_limit(), "");
+			return false;
+		}
 		if (fd >= 0)
 			waiting_add(a, fd);
 		else if (errno != EINTR && errno != ECONNABORTED)
 			return errno == EAGAIN;
 	}
+	limit_report(HIT_ACCEPT_QUEUE, a->capacity, "");
 	return true;
 }
 

@@ -132,8 +132,10 @@ static void unary_closed(struct net *n, struct op *op, bool ok)
 
 static void unary_stalled(struct net *n, struct backlog *b)
 {
-	(void)grpc_call_cancel_with_status(CONTAINER_OF(b, struct unary, backlog)->call,
-					   GRPC_STATUS_RESOURCE_EXHAUSTED,
+	grpc_call *call = CONTAINER_OF(b, struct unary, backlog)->call;
+
+	client_report_limit(n, call, HIT_UNREAD_RESPONSES, 0);
+	(void)grpc_call_cancel_with_status(call, GRPC_STATUS_RESOURCE_EXHAUSTED,
 					   "the client does not read", NULL);
 }
 
@@ -241,11 +243,13 @@ static void unary_deliver(struct net *n, struct unary *u)
 		return;
 	}
 	if (!descriptors_admit(n->descriptors, connection, u->head.kind, &u->hold)) {
+		client_report_limit(n, u->call, HIT_OPEN_FILES, descriptors_limit());
 		unary_refuse(n, u, ERROR_RESOURCE_EXHAUSTED, CLIENT_NO_ROOM);
 		return;
 	}
 	u->head.id = id_table_add(&n->calls, &u->head);
 	if (u->head.id == 0) {
+		client_report_limit(n, u->call, HIT_REPLICA_CALLS, ID_TABLE_MAX);
 		unary_refuse(n, u, ERROR_RESOURCE_EXHAUSTED,
 			     "this replica has too many calls open");
 		return;
@@ -274,6 +278,7 @@ static void unary_silent_begin(struct net *n, struct unary *u)
 	struct unary *oldest = n->unary->silent;
 
 	if (n->unary->silent_count == SILENT_MAX) {
+		client_report_limit(n, oldest->call, HIT_SILENT_CALLS, SILENT_MAX);
 		unary_silent_end(n, oldest);
 		(void)grpc_call_cancel_with_status(oldest->call, GRPC_STATUS_RESOURCE_EXHAUSTED,
 						   "the call carried no message for too long",

@@ -49,6 +49,18 @@ const char *client_refusal(struct net *n, const struct client_identity *i)
 
 /* ---- limits --------------------------------------------------------------------------------- */
 
+void client_report_limit(struct net *n, grpc_call *call, enum limit_kind kind, int64_t max)
+{
+	int number;
+	struct client_identity *i = connections_find(n->connections, call, &number);
+	const char *name = "";
+
+	if (i != NULL)
+		name = (const char *)(i->principal.size > 0 ? i->principal : i->address).data;
+	limit_report(kind, max, name);
+	client_identity_unref(i);
+}
+
 struct client_usage *client_usage_begin(struct net *n, struct bytes principal)
 {
 	struct client_usage *u;
@@ -57,7 +69,7 @@ struct client_usage *client_usage_begin(struct net *n, struct bytes principal)
 		return NULL;
 	HASH_FIND(hh, n->usages, principal.data, principal.size, u);
 	if (u == NULL) {
-		u = mem_zalloc(sizeof(*u) + principal.size);
+		u = mem_zalloc(sizeof(*u) + principal.size + 1);
 		memcpy(u->principal, principal.data, principal.size);
 		HASH_ADD_KEYPTR(hh, n->usages, u->principal, principal.size, u);
 	}
@@ -76,8 +88,10 @@ void client_usage_end(struct net *n, struct client_usage *u)
 
 bool client_usage_open_stream(struct client_usage *u)
 {
-	if (u != NULL && u->streams >= client_limits[LIMIT_STREAMS])
+	if (u != NULL && u->streams >= client_limits[LIMIT_STREAMS]) {
+		limit_report(HIT_STREAMS, client_limits[LIMIT_STREAMS], u->principal);
 		return false;
+	}
 	if (u != NULL)
 		u->streams++;
 	return true;

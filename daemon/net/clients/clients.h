@@ -13,6 +13,7 @@
 
 #include "base/table.h"
 #include "net/accept/accept.h"
+#include "support/limit_report.h"
 #include "tls/tls.h"
 
 /* ---- methods.c ------------------------------------------------------------------------------ */
@@ -53,6 +54,8 @@ bool methods_need_turn(const struct net *n);
 struct client_identity *client_of_call(struct net *n, grpc_call *call, int *ret_number);
 /* Returns why the client is refused, and writes that to the log; NULL: it is served. */
 const char *client_refusal(struct net *n, const struct client_identity *i);
+/* Reports that the client of a call has reached a limit: see limit_report(). */
+void client_report_limit(struct net *n, grpc_call *call, enum limit_kind kind, int64_t max);
 
 /* One client, as long as it has a call or stream open. NULL stands for anonymous clients, which
  * have no limits: all clients of a machine would be one. */
@@ -60,7 +63,7 @@ struct client_usage {
 	uint32_t calls;
 	int64_t streams, unread_bytes;
 	UT_hash_handle hh; /* in n->usages, by principal */
-	uint8_t principal[];
+	char principal[];  /* ends with a NUL */
 };
 
 /* The unread responses of one stream or call. Unless they are few, it is in n->backlogs. */

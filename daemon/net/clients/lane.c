@@ -95,8 +95,10 @@ struct lane *lane_open(struct net *n, struct stream *s, uint64_t number)
 
 	if (client_usage_open_stream(s->usage)) {
 		l->id = id_table_add(&n->streams->lanes, l);
-		if (l->id == 0)
+		if (l->id == 0) {
+			client_report_limit(n, s->call, HIT_REPLICA_STREAMS, ID_TABLE_MAX);
 			client_usage_close_stream(s->usage);
+		}
 	}
 	if (l->id == 0) {
 		free(l);
@@ -320,11 +322,19 @@ void lane_deliver(struct net *n, struct lane *l, struct bytes input)
 	}
 	if (l->hold.serial == 0 &&
 	    !descriptors_admit(n->descriptors, l->stream->connection, n->request.kind, &l->hold)) {
+		client_report_limit(n, l->stream->call, HIT_OPEN_FILES, descriptors_limit());
 		lane_refuse_call(n, l, client_call_id, ERROR_RESOURCE_EXHAUSTED, CLIENT_NO_ROOM);
 		return;
 	}
 	call = lane_has_room(l, n->request.kind) ? envelope_begin(n, l, client_call_id) : NULL;
 	if (call == NULL) {
+		if (lane_has_room(l, n->request.kind))
+			client_report_limit(n, l->stream->call, HIT_REPLICA_CALLS, ID_TABLE_MAX);
+		else
+			client_report_limit(n, l->stream->call, HIT_STREAM_CALLS,
+					    counts_as_claim(n->request.kind)
+						    ? l->claim_count
+						    : NET_CALLS_PER_STREAM_MAX);
 		lane_refuse_call(n, l, client_call_id, ERROR_RESOURCE_EXHAUSTED,
 				 "too many calls are open on this stream");
 		return;
@@ -349,6 +359,8 @@ static struct lane *lane_of(struct net *n, struct stream *s, const struct lane_p
 	s->last_lane = part->lane;
 	if (HASH_CNT(hh, s->lanes) < NET_LANES_MAX)
 		l = lane_open(n, s, part->lane);
+	else
+		client_report_limit(n, s->call, HIT_STREAM_SESSIONS, NET_LANES_MAX);
 	if (l == NULL) {
 		const struct reply full = reply_refusing(ERROR_RESOURCE_EXHAUSTED,
 							 "too many sessions share this stream, or "

@@ -107,6 +107,8 @@ static bool place_take(struct net *n, struct probe *p)
 	bool full;
 
 	HASH_FIND(hh, n->probes->hosts, host.data, host.size, by);
+	if (n->probes->streams == PROBE_STREAMS_MAX)
+		client_report_limit(n, p->call, HIT_HEALTH_STREAMS, PROBE_STREAMS_MAX);
 	full = n->probes->streams == PROBE_STREAMS_MAX &&
 	       !place_free(n, by != NULL ? by->count + 1 : 1);
 	if (!full && by == NULL) {
@@ -300,6 +302,7 @@ static void probe_await_question(struct net *n, struct probe *p)
 	while (oldest != NULL && (!oldest->silent || oldest->ended))
 		oldest = oldest->next;
 	if (oldest != NULL) {
+		client_report_limit(n, oldest->call, HIT_SILENT_CALLS, PROBES_SILENT_MAX);
 		oldest->ended = true;
 		(void)grpc_call_cancel(oldest->call, NULL);
 	}

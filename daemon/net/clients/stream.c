@@ -82,7 +82,11 @@ static void stream_cut_off(struct net *n, struct stream *s, const char *why)
 
 static void stream_stalled(struct net *n, struct backlog *b)
 {
-	stream_cut_off(n, CONTAINER_OF(b, struct stream, backlog), "the client does not read");
+	struct stream *s = CONTAINER_OF(b, struct stream, backlog);
+
+	if (s->state < STREAM_ENDED)
+		client_report_limit(n, s->call, HIT_UNREAD_RESPONSES, 0);
+	stream_cut_off(n, s, "the client does not read");
 }
 
 void stream_queue(struct net *n, struct stream *s, grpc_slice slice)
@@ -223,6 +227,7 @@ static void stream_silent_begin(struct net *n, struct stream *s)
 	struct stream *oldest = n->streams->silent;
 
 	if (n->streams->silent_count == SILENT_MAX) {
+		client_report_limit(n, oldest->call, HIT_SILENT_CALLS, SILENT_MAX);
 		stream_silent_end(n, oldest);
 		stream_cut_off(n, oldest, "the stream carried no message for too long");
 	}

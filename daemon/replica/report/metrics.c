@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "replica/replica_internal.h"
+#include "support/limit_report.h"
 
 #define QUOTAS_NAMED_MAX 10
 
@@ -178,6 +179,16 @@ static void add_calls(const struct readings *v, struct web_metric_list *list)
 
 static void add_client_limits(const struct readings *v, struct web_metric_list *list)
 {
+	for (enum limit_kind kind = 0; kind < LIMIT_KINDS; kind++) {
+		struct web_metric *m =
+			web_counter(list, "limit_reached_total",
+				    "Times that a client reached a limit. The `limit` label "
+				    "[names the limit](access.md#reached-limits), "
+				    "and the log names the client.",
+				    (double)limit_total(kind));
+
+		web_metric_label(m, "limit", bytes_of_text(limit_label(kind)));
+	}
 	web_counter(list, "limited_sessions_total",
 		    "Sessions rejected by the [per-client "
 		    "limit](access.md#per-client-limits) on open sessions.",

@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <limits.h>
 #include <linux/if_addr.h>
 #include <netdb.h>
 #include <semaphore.h>
@@ -69,12 +70,12 @@ int place_listen(const struct names_place *p, bool v6_only, int *ret_fd)
 	if (fd < 0)
 		return errno;
 	/* Old connections of a process that has just ended must not keep this one from
-	 * listening. */
+	 * listening. The kernel reduces the backlog to net.core.somaxconn. */
 	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) == 0 &&
 	    (p->address.ss_family != AF_INET6 ||
 	     setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &only, sizeof(only)) == 0) &&
 	    bind(fd, (const struct sockaddr *)&p->address, p->size) == 0 &&
-	    listen(fd, SOMAXCONN) == 0) {
+	    listen(fd, INT_MAX) == 0) {
 		*ret_fd = fd;
 		return 0;
 	}

@@ -56,6 +56,7 @@ def at_the_limit(tls):
         wait_metric(c, 1, "new_clients_refused_total", 1)
         words = f"limit of {files} open files allows {most} active"
         c.wait_logged(1, words)
+        c.wait_logged(1, "reached the limit `open_files`")
         cells.wait_for("the notice", lambda: words in c.chubby("status", check=False).stdout)
         assert all(p.poll() is None for p in holders) and len(c.locks()) == most
         cells.wait_for("the tool to name the cause", lambda: "open files" in c.chubby(

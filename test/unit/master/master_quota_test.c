@@ -29,6 +29,15 @@ static void is_limited(struct world *w, struct request *r, const char *words)
 	assert_non_null(strstr(w->answers[w->answer_count - 1].message, "greedy"));
 }
 
+static void expect_hits(struct world *w, enum limit_kind kind, uint32_t count, uint32_t max)
+{
+	const struct limit_hit *h = &master_limit_hits(w->master)->of[kind];
+
+	assert_int_equal(h->count, count);
+	assert_int_equal(h->max, max);
+	assert_string_equal(h->client, GREEDY);
+}
+
 static void new_sessions(void **state)
 {
 	struct request create = {.kind = MESSAGE_CREATE_SESSION};
@@ -52,6 +61,7 @@ static void new_sessions(void **state)
 	is_limited(&w, &create, "1000 new sessions in a second");
 	master_counters(w.master, &counters);
 	assert_int_equal(counters.limited_new_sessions, 2);
+	expect_hits(&w, HIT_NEW_SESSIONS, 2, MASTER_NEW_SESSIONS_OF_ONE_PER_S);
 	world_free(&w);
 }
 
@@ -119,6 +129,13 @@ static void all_limits(void **state)
 	assert_non_null(strstr(w.answers[w.answer_count - 2].message, "1000000 open handles"));
 	assert_non_null(strstr(w.answers[w.answer_count - 1].message, "50000 sessions"));
 	session_of(&w, OTHER);
+	expect_hits(&w, HIT_WAITING_CALLS, 1, MASTER_HELD_OF_ONE_MAX);
+	expect_hits(&w, HIT_CHANGES, 1, MASTER_PENDING_OF_ONE_MAX);
+	expect_hits(&w, HIT_HANDLES, 1, MASTER_HANDLES_OF_ONE_MAX);
+	expect_hits(&w, HIT_SESSIONS, 1, MASTER_SESSIONS_OF_ONE_MAX);
+	w.master->config.limits.sessions = 2;
+	assert_int_equal(ask(&w, GREEDY, &create)->error, ERROR_RESOURCE_EXHAUSTED);
+	expect_hits(&w, HIT_CELL_SESSIONS, 1, 2);
 	world_free(&w);
 }
 

@@ -4,11 +4,13 @@
  */
 #include "net_tls_fixture.h"
 
+#include "support/limit_report.h"
 #include "tls/acceptor.h"
 
 #include <arpa/inet.h>
 #include <openssl/ssl.h>
 #include <signal.h>
+#include <sys/resource.h>
 #include <utlist.h>
 
 #define BUSY_CONNECTIONS 8
@@ -96,6 +98,7 @@ static void test_busy_stranger(void **state)
 		pump(w);
 	open_client(w, &w->anna);
 	call_as(w, "spiffe://c/client/anna", "127.0.0.1:");
+	assert_true(limit_total(HIT_CALL_RATE) > 0);
 	atomic_store(&b->over, true);
 	for (int i = 0; i < BUSY_CONNECTIONS; i++)
 		(void)shutdown(SSL_get_fd(b->ssl[i]), SHUT_RDWR);
@@ -135,6 +138,7 @@ static void test_one_after_the_other(void **state)
 	struct throttle *t = throttle_of_address(a, "10.0.0.1:1");
 	int64_t now_ns = clock_now_ns();
 	const struct tls_connection *c;
+	const uint64_t delays = limit_total(HIT_HANDSHAKE_RATE);
 	int clients[MANY], count;
 
 	*(struct sockaddr_in *)&from.address =
@@ -150,6 +154,7 @@ static void test_one_after_the_other(void **state)
 		tls_connection_turn(a, a->connections[CONNECTION_HANDSHAKE]->prev, now_ns);
 	}
 	assert_int_equal(t->connections, MANY);
+	assert_int_equal(limit_total(HIT_HANDSHAKE_RATE) - delays, MANY);
 	throttles_tick(a, now_ns);
 	assert_null(a->queues[QUEUE_OTHERS]);
 	for (int i = 0; i < 3; i++) {
@@ -179,6 +184,49 @@ static void test_new_keys(void **state)
 	hang_up(ssl);
 }
 
+static void test_excess_connections_are_reported(void **state)
+{
+	enum { MOST = 256 };
+	int64_t end_ns;
+	struct world *w = *state;
+	struct rlimit files;
+	SSL *ssl[MOST + 1];
+
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+	files.rlim_cur = files.rlim_max;
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+	for (int i = 0; i <= MOST; i++) {
+		assert_int_equal(limit_total(HIT_REFUSED_CONNECTIONS), 0);
+		ssl[i] = dial(w);
+		pump(w);
+	}
+	end_ns = clock_now_ns() + RAW_PATIENCE_NS;
+	while (limit_total(HIT_REFUSED_CONNECTIONS) == 0) {
+		assert_true(clock_now_ns() < end_ns);
+		pump(w);
+	}
+	for (int i = 0; i <= MOST; i++)
+		hang_up(ssl[i]);
+}
+
+static void test_dropped_handshakes_are_reported(void **state)
+{
+	enum { OTHERS = 16383 };
+	struct tls_acceptor *a = tls_acceptor_new(NULL, false, &(struct tls_callbacks){0});
+	const struct names_place from = {.address.ss_family = AF_INET,
+					 .size = sizeof(struct sockaddr_in)};
+
+	a->count[CONNECTION_HANDSHAKE] += OTHERS;
+	for (int i = 0; i < 2; i++) {
+		tls_connection_new(a, socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), &from);
+		assert_int_equal(limit_total(HIT_HANDSHAKES), i);
+	}
+	a->count[CONNECTION_HANDSHAKE] -= OTHERS;
+	tls_connection_time_out(a, a->connections[CONNECTION_HANDSHAKE], clock_now_ns());
+	assert_int_equal(limit_total(HIT_HANDSHAKE_TIME), 1);
+	tls_acceptor_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -186,6 +234,9 @@ int main(void)
 		cmocka_unit_test(test_resets_are_remembered),
 		cmocka_unit_test(test_one_after_the_other),
 		cmocka_unit_test_setup_teardown(test_new_keys, world_setup, world_teardown),
+		cmocka_unit_test_setup_teardown(test_excess_connections_are_reported, world_setup,
+						world_teardown),
+		cmocka_unit_test(test_dropped_handshakes_are_reported),
 	};
 
 	/* As the daemon does. */

@@ -3,6 +3,7 @@
  * travels together, and what is wrong with one harms no other.
  */
 #include "net_fixture.h"
+#include "support/limit_report.h"
 
 #include "net/clients/stream_internal.h"
 #include "wire/lanes.h"
@@ -234,6 +235,7 @@ static void test_lane_limits(void **state)
 	assert_true(heard[0].part.end);
 	assert_int_equal(heard[0].part.lane, NET_LANES_MAX + 1);
 	assert_int_equal(heard[0].reply.error, ERROR_RESOURCE_EXHAUSTED);
+	assert_true(limit_total(HIT_STREAM_SESSIONS) > 0);
 	for (uint32_t i = 0; i <= WIRE_LANE_PARTS_MAX; i++)
 		assert_int_equal(wire_lane_add_end(NET_LANES_MAX + 1, NULL, &f->out), ERROR_OK);
 	send_parts(f, k, false);

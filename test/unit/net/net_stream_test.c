@@ -3,6 +3,7 @@
  * takes its calls along, and nothing that a client does makes net grow without bound.
  */
 #include "net_fixture.h"
+#include "support/limit_report.h"
 
 /* A thousand envelopes arrive in order, and answers and pushes come back in order. */
 static void test_stream_in_order(void **state)
@@ -206,6 +207,7 @@ static void test_stream_call_limit(void **state)
 	assert_int_equal(opened, NET_CALLS_PER_STREAM_MAX);
 	assert_int_equal(call_id, NET_CALLS_PER_STREAM_MAX + 1);
 	assert_int_equal(r.error, ERROR_RESOURCE_EXHAUSTED);
+	assert_true(limit_total(HIT_STREAM_CALLS) > 0);
 	grpc_call_cancel(k->call, NULL);
 	raw_expect(&f->client, f->net, NET_STREAM_CLOSED);
 	raw_until(&f->client, f->net, &k->ended, true);

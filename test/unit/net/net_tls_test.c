@@ -123,6 +123,7 @@ static void test_streams_of_one_client(void **state)
 	raw_begin(&other, &k[2], SESSION);
 	raw_send(&k[2], envelope(f, 1, 0), true);
 	(void)raw_expect(&other, f->net, NET_REQUEST);
+	assert_int_equal(limit_total(HIT_STREAMS), 1);
 	anna->streams -= client_limits[LIMIT_STREAMS];
 	raw_abandon(&k[2]);
 	raw_close(&other);
@@ -147,6 +148,7 @@ static void test_answers_that_nobody_reads(void **state)
 	anna->unread_bytes += client_limits[LIMIT_UNREAD_BYTES];
 	net_reply(f->net, by_stream.call, &answer);
 	net_reply(f->net, alone.call, &answer);
+	assert_int_equal(limit_total(HIT_UNREAD_RESPONSES), 2);
 	anna->unread_bytes -= client_limits[LIMIT_UNREAD_BYTES];
 	finish_refused(f, &k[0], GRPC_STATUS_RESOURCE_EXHAUSTED);
 	finish_refused(f, &k[1], GRPC_STATUS_RESOURCE_EXHAUSTED);
@@ -389,6 +391,7 @@ static void test_local_limit(void **state)
 	for (int i = 0; i < MOST; i++)
 		assert_true(is_greeted(w, &fds[i]));
 	assert_false(is_greeted(w, &fds[MOST]));
+	assert_int_equal(limit_total(HIT_LOCAL_CONNECTIONS), 1);
 	for (int i = 0; i <= MOST; i++)
 		close(fds[i]);
 	while (!is_greeted(w, &fds[0])) {
