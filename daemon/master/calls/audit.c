@@ -17,6 +17,7 @@ struct subject {
 	const struct method *method;
 	struct session_id session;
 	struct bytes principal, from, path, detail;
+	const char *lock_mode; /* see plain_lock_mode() */
 	uint8_t texts[];
 };
 
@@ -118,6 +119,27 @@ static void record_subject(struct master *m, const struct subject *s, const char
 	d->why = shared_copy(m, r->message, record_before(m, d)->why);
 }
 
+/* Returns the mode if the request opens a persistent node only to lock it; otherwise NULL. */
+static const char *plain_lock_mode(const struct request *r)
+{
+	if (r->kind != MESSAGE_OPEN || !r->open.acquires || r->open.ephemeral || r->open.read ||
+	    r->open.change_acl)
+		return NULL;
+	return r->open.acquire.mode == WIRE_LOCK_SHARED ? "shared" : "exclusive";
+}
+
+/* Such a lock gets the same records whether the client has sent one request or two. */
+static void record_plain_lock(struct master *m, const struct subject *s, const struct reply *r)
+{
+	struct subject part = *s;
+
+	part.detail = bytes_of_text("to write");
+	record_subject(m, &part, r->open.created ? "Create" : "Open", s->path, r);
+	part.detail = bytes_of_text(s->lock_mode);
+	if (r->open.grant.present || r->open.ticket != 0)
+		record_subject(m, &part, action_of(r), s->path, r);
+}
+
 void audit_request(struct master *m, const struct inbound *in, const struct reply *r)
 {
 	struct master_audit_record *d;
@@ -143,7 +165,10 @@ void audit_reply(struct master *m, const struct reply *r)
 	if (!m->config.audit)
 		return;
 	/* One answer may cause others, such as that to a held KeepAlive. */
-	if (s != NULL && is_recorded(r->error, s->kind == r->kind && s->method->is_audited, false))
+	if (s != NULL && s->lock_mode != NULL && r->kind == MESSAGE_OPEN && r->error == ERROR_OK)
+		record_plain_lock(m, s, r);
+	else if (s != NULL &&
+		 is_recorded(r->error, s->kind == r->kind && s->method->is_audited, false))
 		record_subject(m, s, action_of(r), s->path, r);
 	else if (in != NULL && in->r->kind == r->kind)
 		audit_request(m, in, r);
@@ -175,6 +200,7 @@ struct subject *audit_subject(struct master *m, const struct inbound *in)
 	at = s->texts;
 	s->kind = r->kind;
 	s->method = in->method;
+	s->lock_mode = plain_lock_mode(r);
 	s->session = session_named(in);
 	s->principal = keep(&at, r->principal);
 	s->from = keep(&at, r->from);

@@ -408,7 +408,7 @@ static const char *open_refusal_text(struct master *m, const struct open_call *c
 {
 	const enum error error = r->error;
 
-	if (c->open.mode != LOCK_FREE && r->instance != 0)
+	if (c->open.mode != LOCK_FREE && (r->instance != 0 || error == ERROR_BUSY))
 		return open_lock_refusal(m, c, r);
 	if (error == ERROR_WRONG_KIND && c->open.kind == WIRE_NODE_ZNODE)
 		return "a root of znodes and its parent directory must be persistent";
