@@ -10,6 +10,10 @@
 #include "wire/path.h"
 #include "locks.h"
 
+/* The least time for the master's first answer, however short --timeout is. Creating a node waits
+ * for the clients that have cached its directory. */
+#define OPEN_LOCK_MIN_NS (6 * NS_PER_S)
+
 static struct {
 	struct holder_options holder;
 	bool shared, no_deadlock, ephemeral;
@@ -129,14 +133,14 @@ static int acquire(struct holding *h, bool *ret_removed)
 }
 
 /* Opens the node and takes its lock. Some programs remove the node when they are done with the
- * lock: then it is made anew. `once` is NULL without --once-per. */
+ * lock: then it is made anew. --once-per reads the node between the two steps. */
 static int obtain(struct holding *h, void *once)
 {
 	int status = open_node(h);
 	bool removed = true;
 
 	/* Most starts that are skipped need no lock, and so stay out of its history. */
-	if (status == 0 && once != NULL && !once_is_due(h, once, open_until_ns(h), &status))
+	if (status == 0 && !once_is_due(h, once, open_until_ns(h), &status))
 		return status;
 	if (status == 0)
 		status = outer_locks_check(h, options.shared);
@@ -147,8 +151,65 @@ static int obtain(struct holding *h, void *once)
 			status = open_node(h);
 		}
 	}
-	if (h->held && once != NULL)
+	if (h->held)
 		(void)once_is_due(h, once, TIME_NEVER, &status);
+	return status;
+}
+
+static bool is_path(const char *text)
+{
+	struct bytes cell, inner;
+	const char *why;
+
+	return path_parse(bytes_of_text(text), &cell, &inner, &why) == ERROR_OK;
+}
+
+/* Reports errors about the node as "open PATH: …", as obtain() and the other commands do. */
+static int open_lock_failure(struct holding *h, struct chubby_error *e)
+{
+	const size_t verb_bytes = strlen("lock ");
+	const bool is_about_node = e->code == CHUBBY_NOT_FOUND || e->code == CHUBBY_NOT_DIRECTORY ||
+				   e->code == CHUBBY_WRONG_CELL || e->code == CHUBBY_INVALID_PATH ||
+				   e->code == CHUBBY_PERMISSION_DENIED ||
+				   e->code == CHUBBY_STORAGE_FULL;
+
+	if (is_about_node && strncmp(e->message, "lock ", verb_bytes) == 0)
+		memcpy(e->message, "open ", verb_bytes);
+	return acquire_failure(h, e);
+}
+
+/* Opens the node and takes its lock with one request, and again if the node is removed. */
+static int open_and_lock(struct holding *h, void *context)
+{
+	const int flags = options.no_deadlock ? CHUBBY_REFUSE_DEADLOCK : 0;
+	int status;
+
+	(void)context;
+	if (!is_path(h->path))
+		return open_node(h); /* this says what is wrong, without a session */
+	holder_await_session(h);
+	status = outer_locks_check(h, options.shared);
+	while (status == 0 && !h->held) {
+		const int64_t answer_by_ns = time_later(holder_only_tries(h) ? open_until_ns(h) : 0,
+							clock_now_ns() + OPEN_LOCK_MIN_NS);
+		struct chubby_acquire_options o = holder_acquire_options(h);
+		struct chubby_lock *lock; /* freed with the connection */
+		struct chubby_call *call;
+		struct chubby_error e;
+
+		o.mode = options.shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE_MODE;
+		if (operator_lock_start(h->cell, h->path, options.owner, flags, &o, answer_by_ns,
+					holder_on_done, h, &call, &e) != CHUBBY_OK)
+			return holder_failure(h, &e);
+		holder_explain_wait(h, BLOCKERS_OF_LOCK);
+		if (!holder_await(h, call))
+			return 128 + h->ended_by;
+		h->held = chubby_open_locked_finish(call, &lock, &e) == CHUBBY_OK;
+		if (h->held)
+			h->handle = chubby_lock_handle(lock);
+		else if (e.code != CHUBBY_HANDLE_STALE)
+			return holder_waits_again(h) ? 0 : open_lock_failure(h, &e);
+	}
 	return status;
 }
 
@@ -158,13 +219,10 @@ static int ephemeral_obtain(struct holding *h, void *context)
 {
 	const int flags = options.no_deadlock ? CHUBBY_REFUSE_DEADLOCK : 0;
 	struct chubby_lock **lock = context;
-	struct bytes cell, inner;
-	const char *why;
-	const bool is_path = path_parse(bytes_of_text(h->path), &cell, &inner, &why) == ERROR_OK;
 	int status;
 
-	/* Connecting has its own time limit. The library refuses an invalid path without it. */
-	if (is_path)
+	/* The library refuses an invalid path without a session. */
+	if (is_path(h->path))
 		holder_await_session(h);
 	status = outer_locks_check(h, options.shared);
 	while (status == 0 && !h->held) {
@@ -314,7 +372,7 @@ static int lock_once(const struct cli *c)
 
 static int lock_main(const struct cli *c)
 {
-	static const struct holder plain = {.obtain = obtain};
+	static const struct holder plain = {.obtain = open_and_lock};
 
 	if (options.slots != 0)
 		return lock_slot(c);

@@ -5,6 +5,7 @@
 #include "api/api.h"
 
 #include "api/owner.h"
+#include "api/tool.h"
 #include "base/check.h"
 
 enum chubby_code open_lock_start(const struct wanted_lock *w,
@@ -38,6 +39,8 @@ enum chubby_code open_lock_start(const struct wanted_lock *w,
 	ask.lock.may_read = w->may_read;
 	if (acquire->wait_ns == 0)
 		ask.deadline_ns = w->until != NULL ? w->until->try_ns : 0;
+	else if (w->until != NULL)
+		ask.deadline_ns = time_later(ask.deadline_ns, w->until->try_ns);
 	return client_call_start(w->cell, &ask, form, ret_error);
 }
 
@@ -73,6 +76,23 @@ enum chubby_code chubby_lock_ephemeral_start(struct chubby *cell, const char *pa
 	const struct wanted_lock w = {.cell = cell,
 				      .path = path,
 				      .owner = owner,
+				      .wait_flags = wait_flags};
+
+	return open_lock_start(&w, options, form_callback(done, context, ret_call), ret_error);
+}
+
+enum chubby_code operator_lock_start(struct chubby *cell, const char *path, const char *owner,
+				     int wait_flags, const struct chubby_acquire_options *options,
+				     int64_t answer_by_ns, chubby_done_callback *done,
+				     void *context, struct chubby_call **ret_call,
+				     struct chubby_error *ret_error)
+{
+	const struct lock_until until = {.try_ns = options->wait_ms != 0 ? answer_by_ns : 0};
+	const struct wanted_lock w = {.cell = cell,
+				      .path = path,
+				      .owner = owner,
+				      .until = &until,
+				      .keeps_node = true,
 				      .wait_flags = wait_flags};
 
 	return open_lock_start(&w, options, form_callback(done, context, ret_call), ret_error);

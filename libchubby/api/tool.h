@@ -16,6 +16,15 @@ const char *operator_trouble(const struct chubby *cell);
 /* Whether the session is waiting to begin at a server that has accepted its connection. */
 bool operator_awaits_server(const struct chubby *cell);
 
+/* Does the same as chubby_lock_ephemeral_start(), but creates a persistent node. If the wait is
+ * limited, the master still has until `answer_by_ns` to grant, refuse or queue the request. */
+MUST_USE enum chubby_code operator_lock_start(struct chubby *cell, const char *path,
+					      const char *owner, int wait_flags,
+					      const struct chubby_acquire_options *options,
+					      int64_t answer_by_ns, chubby_done_callback *done,
+					      void *context, struct chubby_call **ret_call,
+					      struct chubby_error *ret_error);
+
 /* Returns the server to which the session last connected, or NULL; the caller frees it. */
 char *operator_master_address(struct chubby *cell);
 

@@ -40,10 +40,10 @@ def counts():
     with cells.Cell(replicas=3, tls=True) as c:
         master = c.wait_master()
         servers = [c.clients_at(i) for i in sorted(c.first_machines(), key=lambda i: i == master)]
-        # FindMaster, CreateSession, KeepAlive, Open, Acquire and EndSession.
-        expect_cost(c, ",".join(servers), 1, 6)
+        # FindMaster, CreateSession, KeepAlive, Open and EndSession.
+        expect_cost(c, ",".join(servers), 1, 5)
         # The first address is asked last, so this master is found by the identity check.
-        expect_cost(c, ",".join(reversed(servers)).replace("127.0.0.1", "localhost"), 3, 8)
+        expect_cost(c, ",".join(reversed(servers)).replace("127.0.0.1", "localhost"), 3, 7)
 
 
 def connections_to(c, i):
