@@ -181,6 +181,7 @@ cell_tests = [
   ['space',            'cell',    240, ''],
   ['history',          'cell',    240, 'examples'],
   ['handshake',        'cell',    300, 'clock_shim'],
+  ['verification',     'cell',    240, ''],
   ['identity',         'cell',    300, 'peer_name_shim'],
   ['isolation',        'nightly', 600, ''],
   ['leftovers',        'cell',    120, 'told'],

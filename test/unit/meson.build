@@ -277,6 +277,7 @@ unit_tests = {
     'limit_report': [support_dep],
     'memory_limit': [memory_limit_dep],
     'repeats': [support_dep],
+    'spare_time': [support_dep],
   },
   'commands': {
     'late_volume': [volume_dep],

@@ -158,12 +158,46 @@ static void the_newer_stream_counts(void **state)
 	world_free(&w);
 }
 
+/* Sessions that are all due together get their renewals in small groups, by connection. */
+static void renewals_are_spread(void **state)
+{
+	enum { CONNECTIONS = 512, SESSIONS = 2 * CONNECTIONS };
+	uint32_t answered = 0;
+
+	world_new(&w);
+	world_begin(&w);
+	w.unchecked = true;
+	for (uint32_t i = 0; i < 2 * SESSIONS; i++) {
+		struct request r = {.kind = MESSAGE_KEEP_ALIVE,
+				    .session = world_session(&w, i + 1)};
+		char address[32];
+
+		snprintf(address, sizeof(address), "192.0.2.1:%u", i % CONNECTIONS);
+		r.from = bytes_of_text(address);
+		r.epoch = cell_meta(w.cell)->epoch;
+		/* The first half only makes the cell large. */
+		while (i >= SESSIONS && world_answer(&w, world_send(&w, i + 1, &r)) != NULL)
+			continue;
+		w.answer_count = 0;
+	}
+	for (int ms = 0; ms < 7100; ms += 4) {
+		world_pass(&w, 4 * NS_PER_MS);
+		assert_in_range(w.answer_count, 0, SESSIONS / 9);
+		assert_int_equal(w.answer_count % 2, 0);
+		answered += w.answer_count;
+		w.answer_count = 0;
+	}
+	assert_int_equal(answered, SESSIONS);
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(asked_at_the_last_moment),
 		cmocka_unit_test(one_dies_after_the_other),
 		cmocka_unit_test(the_newer_stream_counts),
+		cmocka_unit_test(renewals_are_spread),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
