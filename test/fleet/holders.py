@@ -76,7 +76,7 @@ class Fleet:
 
     def have_started(self) -> bool:
         seen = self.seen()
-        assert not seen["failed"], self.text()[-1000:]
+        assert not seen["failed"], self.text().replace("held\n", "")[-1000:]
         return seen["held"] >= self.count
 
     def kill(self) -> None:

@@ -17,7 +17,7 @@
 
 #define RESERVE_BASE 64u
 #define RESERVE_MAX 1024u
-#define MARGIN_MAX 3072u
+#define MARGIN_MAX 1024u
 /* A connection is not closed before its client has had time to send the next request. */
 #define IDLE_GRACE_NS (250 * NS_PER_MS)
 /* Nor is it closed before a refusal has been sent. */
