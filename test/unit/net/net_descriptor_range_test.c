@@ -114,7 +114,7 @@ static int admitted(int limit, int clients)
 
 static void the_packaged_limit_admits_the_documented_number(void **state)
 {
-	assert_int_equal(admitted(524288, 175000), 174080);
+	assert_int_equal(admitted(524288, 174200), 174080);
 }
 
 static void the_largest_limit_admits_all_sessions_of_a_cell(void **state)
