@@ -687,7 +687,8 @@ static int no_master(const struct cli *c, const struct view *v)
 		    distrusted, v->asked_count);
 	else if (v->row_count == 0)
 		say("none of %" PRIu32 " servers answered within %" PRId64
-		    " ms: is the cell running, and is --servers right?",
+		    " ms: is the cell running, and is --servers right? An overloaded cell needs a "
+		    "longer --timeout",
 		    v->asked_count, server_timeout_ms(c));
 	else if (too_far != NULL)
 		say("no master: the round trips between the replicas are too long for their lease: "
