@@ -58,7 +58,8 @@ const char *doctor_advice(const struct wire_replica_status *s, bool majority)
 			return advices[i].advice;
 	}
 	if (s->stopping && has_words(s->trouble, "clients are connecting"))
-		return "no action is needed: it stops by itself within a minute";
+		return "no action is needed: it stops by itself within a minute, or later with "
+		       "stop-wait-standbys";
 	if (s->stopping)
 		return "repair the other replicas, and it stops by itself: see \"Stop a replica "
 		       "safely\" in docs/operations.md";
