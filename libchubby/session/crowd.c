@@ -51,7 +51,7 @@ struct reconnect_pace session_pace(const struct session *s)
 {
 	return (struct reconnect_pace){s->lease_end_ns, crowd_is_there(s),
 				       server_may_be_balancer(s, &s->servers[s->link_server]),
-				       newcomer_keeps_handshake(s) || is_queued_at_master(s)};
+				       newcomer_keeps_handshake(s)};
 }
 
 int64_t crowd_bound_ns(const struct session *s, int64_t pause_ns)

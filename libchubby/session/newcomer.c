@@ -11,7 +11,8 @@
 /* Longest wait for the handshakes in progress before another replica is dialled. */
 #define DIAL_NEXT_NS (20 * NS_PER_S)
 #define ASK_AGAIN_MAX_NS (2 * NS_PER_S)
-/* A shorter list of servers may consist of load balancers. */
+/* A shorter list of servers probably consists of load balancers. A list of exactly this length may
+ * have one for each zone, or name only some of five replicas. */
 #define REPLICA_LIST_MIN 3u
 
 bool newcomer_saves_handshakes(const struct session *s)
@@ -19,10 +20,26 @@ bool newcomer_saves_handshakes(const struct session *s)
 	return s->config.certified && s->id.n == 0;
 }
 
+static int64_t patience_ns(const struct session *s)
+{
+	return time_earlier(s->config.connect_ns / 2, DIAL_NEXT_NS);
+}
+
+/* At a load balancer, a second connection can reach another replica than a frozen one. */
+static bool lists_replicas(const struct session *s)
+{
+	const int64_t began_ns = s->connect_until_ns - s->config.connect_ns;
+
+	if (servers_member_count(s) > 0)
+		return s->servers[0].member || s->given_count > REPLICA_LIST_MIN;
+	return s->given_count > REPLICA_LIST_MIN ||
+	       (s->given_count == REPLICA_LIST_MIN && s->now_ns - began_ns < patience_ns(s) / 2);
+}
+
 bool newcomer_keeps_handshake(const struct session *s)
 {
 	return newcomer_saves_handshakes(s) &&
-	       (s->given_count >= REPLICA_LIST_MIN ||
+	       (lists_replicas(s) ||
 		(s->link_state == LINK_ATTACHING && s->servers[s->link_server].member));
 }
 
@@ -43,10 +60,10 @@ int64_t newcomer_dial_at_ns(const struct session *s)
 		reached += contact != CONTACT_NONE && !v->foreign && !server_is_dead_end(s, v) &&
 			   (members == 0 || v->member);
 	}
-	if (handshakes == 0 || reached < 2 ||
+	if (handshakes == 0 || reached < (members > 0 ? 2 : REPLICA_LIST_MIN) ||
 	    reached <= (members > 0 ? members : s->given_count) / 2)
 		return 0;
-	return s->dialled_ns + time_earlier(s->config.connect_ns / 2, DIAL_NEXT_NS);
+	return s->dialled_ns + patience_ns(s);
 }
 
 int64_t newcomer_ask_again_ns(const struct session *s)

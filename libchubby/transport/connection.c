@@ -122,6 +122,9 @@ void connection_doubt(struct connection *c, const struct transport_user *u)
 
 	if (!greets && u->pace.lease_end_ns != 0)
 		c->is_silent = true;
+	else if (u->pace.keeps_handshake && connection_contact(c) == CONTACT_HANDSHAKE &&
+		 connection_has_unacknowledged(c))
+		c->retired = true; /* the kernel of a busy server would have acknowledged it */
 	else if (!is_queued && (!greets || clock_now_ns() - since_ns >= GREETING_NS))
 		c->retired = true;
 	else

@@ -245,18 +245,22 @@ static SSL_CTX *context_new(void)
 	return NULL;
 }
 
-/* If tls.crt has no chain, OpenSSL builds one from ca.crt in every handshake, and sends the root
- * too, which the server must decode and keep. This builds it once, without the root. */
+/* If tls.crt has no chain, OpenSSL builds one from ca.crt in every handshake, and also sends the
+ * root, which the server must decode. An empty chain prevents both. An intermediate CA may expire
+ * while ca.crt already has its successor, so such a chain is still built each time. */
 static void chain_build(SSL_CTX *context)
 {
-	STACK_OF(X509) *chain = NULL;
+	OPENSSL_STACK *chain = NULL;
 
 	(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain);
-	if (chain == NULL)
-		(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_BUILD_CERT_CHAIN,
-					   SSL_BUILD_CHAIN_FLAG_NO_ROOT |
-						   SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR,
-					   NULL);
+	if (chain != NULL)
+		return;
+	(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_BUILD_CERT_CHAIN,
+				   SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR,
+				   NULL);
+	(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain);
+	if (openssl.OPENSSL_sk_num(chain) > 0)
+		(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_CHAIN, 0, NULL);
 }
 
 /* Reads the files into a new context; NULL: `trouble` says why not. */

@@ -30,7 +30,7 @@ static int64_t turn_ns(const struct connection *c, int64_t now_ns)
 	return reconnect_bound_ns(TURN_NS, c->pace.lease_end_ns, now_ns);
 }
 
-static bool has_unacknowledged(const struct connection *c)
+bool connection_has_unacknowledged(const struct connection *c)
 {
 	int bytes = 0;
 
@@ -42,7 +42,7 @@ static bool has_unacknowledged(const struct connection *c)
  * proxy that has lost the replica. */
 bool race_has_recovered(const struct connection *c)
 {
-	return c->was_stalled && c->pace.is_large_cell && !has_unacknowledged(c);
+	return c->was_stalled && c->pace.is_large_cell && !connection_has_unacknowledged(c);
 }
 
 bool race_call_off(struct connection *c)
@@ -89,7 +89,7 @@ void race_begin(struct connection *c, struct transport_user *u)
 							   c->recovered_ns)))
 		return;
 	c->is_silent = true;
-	c->was_stalled = has_unacknowledged(c);
+	c->was_stalled = connection_has_unacknowledged(c);
 	if (c->challenger != NULL && race_handshake_is_overdue(c->challenger, now_ns))
 		connection_free(c->challenger);
 	c->pace = u->pace;

@@ -225,6 +225,7 @@ void connection_due(struct connection *c);
  * connection if the user has no session, unless the server may still have to finish the handshake.
  */
 void connection_doubt(struct connection *c, const struct transport_user *u);
+bool connection_has_unacknowledged(const struct connection *c);
 struct connection *connection_new(struct transport_user *u, const char *address, uint32_t place);
 void connection_fail(struct connection *c, const char *trouble);
 /* Returns how far the connection has got, whether or not it is silent now. */

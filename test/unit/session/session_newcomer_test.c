@@ -3,7 +3,7 @@
  */
 #include "session_fixture.h"
 
-static enum contact contacts[3];
+static enum contact contacts[5];
 
 static enum contact contact_of(const void *context, const char *address)
 {
@@ -19,12 +19,12 @@ static struct session_action accept_question(const struct client *c)
 	return *find(c, SESSION_ASK);
 }
 
-static void begin_with_tls(struct client *c)
+static void begin_with_tls(struct client *c, uint32_t count)
 {
-	static const char *const servers[] = {"a:1", "b:2", "c:3"};
+	static const char *const servers[] = {"a:1", "b:2", "c:3", "d:4", "e:5"};
 	const struct session_config config = {.connect_ns = 10 * NS_PER_S,
 					      .certified = true,
-					      .server_count = 3,
+					      .server_count = count,
 					      .servers = servers};
 
 	memset(contacts, 0, sizeof(contacts));
@@ -60,13 +60,31 @@ static void waits_for_a_majority_that_has_accepted(void **state)
 	struct client c;
 
 	(void)state;
-	begin_with_tls(&c);
+	begin_with_tls(&c, 5);
 	(void)accept_question(&c);
 	assert_int_equal(next_question_ns(&c), 15 * MS);
 	(void)accept_question(&c);
-	assert_in_range(next_question_ns(&c), 5000 * MS, 5300 * MS);
+	assert_int_equal(next_question_ns(&c), 200 * MS);
+	(void)accept_question(&c);
+	assert_in_range(next_question_ns(&c), 5200 * MS, 5500 * MS);
 	assert_true(session_pace(c.s).keeps_handshake);
 	expect_trouble(&c, "overloaded");
+	end(&c);
+}
+
+static void three_addresses_may_be_balancers(void **state)
+{
+	struct client c;
+
+	(void)state;
+	begin_with_tls(&c, 3);
+	for (int i = 0; i < 2; i++) {
+		(void)accept_question(&c);
+		assert_true(next_question_ns(&c) <= 200 * MS);
+	}
+	assert_true(session_pace(c.s).keeps_handshake);
+	at(&c, 2500 * MS);
+	assert_false(session_pace(c.s).keeps_handshake);
 	end(&c);
 }
 
@@ -76,7 +94,7 @@ static void does_not_wait_for_unreachable_replicas(void **state)
 	struct client c;
 
 	(void)state;
-	begin_with_tls(&c);
+	begin_with_tls(&c, 3);
 	session_answer(c.s, c.now, find(&c, SESSION_ASK)->question, false, &refused);
 	look(&c);
 	assert_int_equal(count_of(&c, SESSION_ASK), 1);
@@ -90,7 +108,7 @@ static void names_the_slow_master(void **state)
 	struct client c;
 
 	(void)state;
-	begin_with_tls(&c);
+	begin_with_tls(&c, 3);
 	answer_question(&c, accept_question(&c).question, "a:1", 3);
 	assert_int_equal(count_of(&c, SESSION_ASK), 0);
 	assert_false(session_awaits_server(c.s));
@@ -105,7 +123,7 @@ static void missing_quorum_is_not_overload(void **state)
 	struct client c;
 
 	(void)state;
-	begin_with_tls(&c);
+	begin_with_tls(&c, 3);
 	session_answer(c.s, c.now, accept_question(&c).question, true, &no_master);
 	look(&c);
 	(void)accept_question(&c);
@@ -117,6 +135,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(waits_for_a_majority_that_has_accepted),
+		cmocka_unit_test(three_addresses_may_be_balancers),
 		cmocka_unit_test(does_not_wait_for_unreachable_replicas),
 		cmocka_unit_test(names_the_slow_master),
 		cmocka_unit_test(missing_quorum_is_not_overload),
