@@ -84,10 +84,13 @@ def restart_all(c: Any, fleet: Fleet) -> Figures:
     return figures
 
 
-def burst(c: Any, fleet: Fleet) -> Figures:
+def burst(c: Any, fleet: Fleet, is_gated: bool) -> Figures:
     """Starts more holders at once, and kills them at once when all have their locks."""
     newcomers, began = Fleet(c, name=f"burst-{os.urandom(4).hex()}"), time.monotonic()
-    newcomers.start_together(NEWCOMERS)
+    if is_gated:
+        newcomers.start_together(NEWCOMERS)
+    else:
+        newcomers.start(NEWCOMERS, at_once=NEWCOMERS)
     figures = {"seconds until all newcomers had their locks": time.monotonic() - began,
                "leases of newcomers that ran out": newcomers.seen()["lapsed"]}
     newcomers.kill()
@@ -130,4 +133,6 @@ EVENTS: dict[str, Callable[[Any, Fleet], Figures]] = {
     "stop": lambda c, fleet: fail_master(c, fleet, c.stop, c.start),
     "rolling": lambda c, fleet: restart_each(c, fleet, asks=True),
     "rushed": lambda c, fleet: restart_each(c, fleet, asks=False),
-    "restart": restart_all, "burst": burst, "rotate": rotate, "latency": latency}
+    "burst": lambda c, fleet: burst(c, fleet, is_gated=False),
+    "stampede": lambda c, fleet: burst(c, fleet, is_gated=True),
+    "restart": restart_all, "rotate": rotate, "latency": latency}
