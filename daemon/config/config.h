@@ -73,8 +73,9 @@ struct config {
 	bool tls_refuse_in_handshake;            /* for clients without an accepted certificate */
 	bool insecure_plaintext_beyond_loopback; /* for all ports */
 	bool plaintext_web_beyond_loopback;      /* for the web pages alone */
-	bool core_files;                         /* allowed although there are keys */
-	bool die_with_parent;                    /* chubbyd dev: end when the supervisor does */
+	bool tls_web;         /* the web port uses TLS, and requires the role "look" */
+	bool core_files;      /* allowed although there are keys */
+	bool die_with_parent; /* chubbyd dev: end when the supervisor does */
 	int follows; /* for a check: the process that ends before this replica starts; 0: none */
 	bool stand_back;       /* this start follows a storage error: let others lead */
 	int64_t state_anew_ns; /* when the replica gave up its state last; 0: never */

@@ -44,7 +44,7 @@ struct board_text {
 
 struct web {
 	bool loopback_only, metrics_only, local_page, of_gateway;
-	bool is_starting;
+	bool is_starting, is_authenticated;
 	uint32_t daemon_count;
 	struct MHD_Daemon *daemons[NAMES_PLACES_MAX]; /* one for each address of the host */
 	pthread_mutex_t mutex;
@@ -578,6 +578,11 @@ enum error web_open(const struct web_config *config, struct web **ret_web, char 
 bool web_page_is_open(const struct web *w)
 {
 	return w != NULL && !w->loopback_only && !w->metrics_only && !w->local_page;
+}
+
+bool web_is_authenticated(const struct web *w)
+{
+	return w != NULL && w->is_authenticated;
 }
 
 void web_publish(struct web *w, const struct web_snapshot *snapshot)

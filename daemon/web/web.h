@@ -146,6 +146,8 @@ MUST_USE enum error web_open(const struct web_config *config, struct web **ret_w
 MUST_USE enum error web_check(const struct web_config *config, char **ret_trouble);
 /* Returns whether other machines may read the status page. `w` may be NULL: then no. */
 bool web_page_is_open(const struct web *w);
+/* Returns whether pages and metrics require the role "look". `w` may be NULL: then no. */
+bool web_is_authenticated(const struct web *w);
 /* Copies the snapshot for the next pages. Any thread. */
 void web_publish(struct web *w, const struct web_snapshot *snapshot);
 void web_publish_gateway(struct web *w, const struct web_gateway *gateway);
