@@ -8,6 +8,8 @@
 struct zk_path {
 	UT_hash_handle hh;
 	struct zk_watch *watches[ZK_WATCH_KIND_COUNT]; /* oldest first */
+	const struct zk_watch
+		*payer; /* its client is charged for the path; NULL: no watch is left */
 	size_t watch_count;
 	size_t size;
 	uint8_t text[];
@@ -50,10 +52,21 @@ uint32_t zk_watched_path_count(const struct zookeeper *z)
 	return HASH_COUNT(z->paths);
 }
 
-/* A path counts for each of its watchers, since any of them may be its last one. */
-static size_t watch_bytes(const struct zk_watch *w)
+static size_t path_bytes(const struct zk_path *path)
 {
-	return sizeof(*w) + sizeof(*w->key.path) + w->key.path->size;
+	return sizeof(*path) + path->size;
+}
+
+/* A path is stored once, so only one of its watchers is charged for it. */
+static void path_charge(struct zk_path *path)
+{
+	for (int kind = 0; path->payer == NULL && kind < ZK_WATCH_KIND_COUNT; kind++) {
+		path->payer = path->watches[kind];
+		if (path->payer == NULL)
+			continue;
+		path->payer->key.client->watch_bytes += path_bytes(path);
+		zk_client_count(path->payer->key.client);
+	}
 }
 
 void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_kind kind)
@@ -85,7 +98,8 @@ void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_k
 	DL_APPEND2(c->watches, w, client_prev, client_next);
 	key.path->watch_count++;
 	c->watch_count++;
-	c->watch_bytes += watch_bytes(w);
+	c->watch_bytes += sizeof(*w);
+	path_charge(key.path);
 	z->recursive_count += kind == ZK_WATCH_RECURSIVE;
 	z->recursive_of_size[text.size] += kind == ZK_WATCH_RECURSIVE;
 	z->figures->watches++;
@@ -102,7 +116,12 @@ static void watch_remove(struct zookeeper *z, struct zk_watch *w)
 	DL_DELETE2(c->watches, w, client_prev, client_next);
 	w->key.path->watch_count--;
 	c->watch_count--;
-	c->watch_bytes -= watch_bytes(w);
+	c->watch_bytes -= sizeof(*w);
+	if (w->key.path->payer == w) {
+		c->watch_bytes -= path_bytes(w->key.path);
+		w->key.path->payer = NULL;
+		path_charge(w->key.path);
+	}
 	zk_client_count(c);
 	z->recursive_count -= w->key.kind == ZK_WATCH_RECURSIVE;
 	z->recursive_of_size[w->key.path->size] -= w->key.kind == ZK_WATCH_RECURSIVE;

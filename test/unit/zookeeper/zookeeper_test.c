@@ -3,6 +3,7 @@
  * compared with a real ZooKeeper in test/cell/zookeeper.
  */
 #include "zookeeper_fixture.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -750,6 +751,25 @@ static void stalled_client_is_evicted_before_a_larger_one(void **state)
 	gateway_end(g);
 }
 
+static void watched_path_counts_once_while_anybody_watches(void **state)
+{
+	struct gateway *g = gateway_start(&(struct zookeeper_config){0});
+	struct zookeeper_client *first = client_connected(g), *second = client_connected(g);
+	char path[200] = "/";
+	size_t whole_bytes;
+
+	(void)state;
+	memset(path + 1, 'a', sizeof(path) - 2);
+	watch_add(g, first, path, false);
+	watch_add(g, second, path, true);
+	whole_bytes = first->watch_bytes;
+	assert_true(second->watch_bytes + sizeof(path) < whole_bytes);
+	zk_watches_drop(first);
+	assert_int_equal(first->watch_bytes, 0);
+	assert_int_equal(second->watch_bytes, whole_bytes);
+	gateway_end(g);
+}
+
 static void client_is_not_evicted_for_bytes_that_are_held(void **state)
 {
 	struct gateway *g = gateway_start(&(struct zookeeper_config){.buffered_max_bytes = 40000});
@@ -883,6 +903,7 @@ int main(void)
 		cmocka_unit_test(repeated_auth_counts_once_for_each_permission),
 		cmocka_unit_test(limits_end_only_the_greedy_client),
 		cmocka_unit_test(stalled_client_is_evicted_before_a_larger_one),
+		cmocka_unit_test(watched_path_counts_once_while_anybody_watches),
 		cmocka_unit_test(client_is_not_evicted_for_bytes_that_are_held),
 		cmocka_unit_test(sessions_of_an_address_count_until_their_close_or_lease),
 		cmocka_unit_test(frame_is_the_same_in_any_pieces),
