@@ -110,6 +110,7 @@ void page_status(const struct web_snapshot *s, const struct trends *trends, stru
 			     ",\"locks_held\":%" PRIu64 ",\"lock_waiters\":%" PRIu64 ",",
 			     s->nodes, s->sessions, s->locks_held, s->lock_waiters) &&
 		    json_add(b, "\"claim_count\":%" PRIu64 ",", s->claims) &&
+		    json_add(b, "\"restore_wait_ms\":%" PRId64 ",", s->restore_wait_ms) &&
 		    json_add(b, "\"znodes\":%" PRIu64 ",\"guests\":%" PRIu64 ",", s->znodes,
 			     s->guests) &&
 		    json_add(b, "\"usage_bytes\":%" PRIu64 ",\"capacity_bytes\":%" PRIu64 ",",

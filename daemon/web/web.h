@@ -100,6 +100,7 @@ struct web_snapshot {
 	uint32_t member_count;
 	struct web_member members[MEMBERS_MAX];
 	uint64_t locks_held, lock_waiters, claims;
+	int64_t restore_wait_ms;        /* until a restored cell grants locks; 0: it does */
 	struct web_metric_list metrics; /* those that only /metrics shows */
 	struct web_times times;
 	uint64_t event_count; /* number of all events; `events` is a ring with the newest ones */

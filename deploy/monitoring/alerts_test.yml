@@ -264,6 +264,19 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyDeadlock"}', value: 1}]
+  - name: one restored cell waits for hours, and another for two minutes with a lagging replica
+    interval: 30s
+    input_series:
+      - {series: 'chubby_restore_wait_seconds{job="chubby",cell="c",instance="1"}', values: '21600-30x200'}
+      - {series: 'chubby_is_master{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_restore_wait_seconds{job="chubby",cell="d",instance="1"}', values: '120-30x4 0x195'}
+      - {series: 'chubby_is_master{job="chubby",cell="d",instance="1"}', values: '1x200'}
+      - {series: 'chubby_restore_wait_seconds{job="chubby",cell="d",instance="2"}', values: '120x200'}
+      - {series: 'chubby_is_master{job="chubby",cell="d",instance="2"}', values: '0x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell) (count_over_time(ALERTS{alertstate="firing"}[30m]))'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="ChubbyRestoreWait",cell="c"}', value: 1}]
   - name: a client starves in one named directory, while another has only short waits
     interval: 30s
     input_series:

@@ -261,6 +261,11 @@ static void publish_meters(const struct replica *r, const struct store_counters 
 	s->lock_waiters = locks.waiters;
 	s->applied_entries = m->entries;
 	s->claims = cell_claim_count(cell);
+	/* The master logs the claim clock every second, so followers know this time too. */
+	if (cell_meta(cell)->restore_wait.until_ms != 0)
+		s->restore_wait_ms = time_later(cell_meta(cell)->restore_wait.until_ms -
+							cell_meta(cell)->claim_clock_ms,
+						1);
 	s->times = m->times;
 	s->times.log_sync = disk->log_sync;
 	s->event_count = m->event_count;

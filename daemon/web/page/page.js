@@ -143,6 +143,8 @@ function verdict(s) {
 	/* A master keeps its title for a moment after it has lost its followers. */
 	if (2 * down.length >= voters.length && down.length > 0)
 		return ["bad", `The cell has lost its quorum.${missing}`];
+	if (s.restore_wait_ms > 0)
+		return ["bad", `The cell was restored, and grants no locks for another ${span(s.restore_wait_ms)}. Reads and writes work.${missing}`];
 	if (s.tolerates === 0 && voters.length > 2)
 		return ["bad", `The cell works, but if one more replica fails it stops.${missing}`];
 	const percent = s.capacity_bytes > 0 ? 100 * s.usage_bytes / s.capacity_bytes : 0;

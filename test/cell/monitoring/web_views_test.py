@@ -183,3 +183,14 @@ def one_lock_among_100000() -> None:
               f"took {before:.3f} s before them and {during:.3f} s meanwhile")
         cases.within(1, max(took), "a search")
         cases.within(before + 0.1, during, "the bystander's longest call")
+
+
+@case
+def restore_wait_has_a_banner() -> None:
+    """the page of a restored cell says that no locks are granted"""
+    cases.needs("chromium")
+    with cells.Cell(1, by_hand=True) as c:
+        c.chubby("backup", c.path("backup"))
+        c.restore(c.path("backup"), "6h")
+        with Browser(c, 1) as page:
+            page.wait_text("#verdict.bad", "was restored, and grants no locks")

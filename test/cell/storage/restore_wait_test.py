@@ -40,6 +40,7 @@ def explained() -> None:
         assert "grants no locks" in c.chubby("status").stdout
         assert "grants no locks" in c.chubby("who", OLD, check=False).stdout
         assert "grants no locks" in c.log(c.wait_master())
+        assert all(3000 < c.metrics(i)["restore_wait_seconds"] <= 3600 for i in c.first_machines())
 
 
 @case
@@ -66,6 +67,7 @@ def ended() -> None:
         assert c.status()["restore_wait_ms"] == 0
         c.chubby("lock", "--try", OLD, "--", "true")
         c.settle()
+        assert not any(c.metrics(i)["restore_wait_seconds"] for i in c.first_machines())
 
 
 @case

@@ -248,6 +248,16 @@ groups:
           action: "Run `chubby deadlocks`, and stop one client of each cycle."
           runbook: docs/alerts.md#chubbydeadlock
 
+      - alert: ChubbyRestoreWait
+        # A lagging replica reports too long a time, and one without a state reports none.
+        expr: max by (cell) (chubby_restore_wait_seconds and chubby_is_master == 1) > 0
+        for: 3m
+        labels: {severity: page}
+        annotations:
+          summary: "Cell {{ $labels.cell }} was restored, and grants no locks for another {{ $value | humanizeDuration }}."
+          action: "Tell the cell's users. If the wait is longer than intended, restore again with a shorter `--lock-wait`."
+          runbook: docs/alerts.md#chubbyrestorewait
+
       - alert: ChubbyLongWait
         # Replicas name only the directories of their setting `wait-alert-directories`. Standbys
         # count while an election has no leader, so `for` must exceed the longest lock-delay.
