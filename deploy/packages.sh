@@ -46,7 +46,7 @@ command -v javac >/dev/null || PACKAGES_TEST+=(default-jdk-headless)
 PACKAGES_CROSS=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user-static)
 # Looks at the status page, and tests alert rules. To be installed unstarted: one is a server.
 # shellcheck disable=SC2034
-PACKAGES_MONITORING=(chromium prometheus)
+PACKAGES_MONITORING=(chromium libnss3-tools prometheus)
 # The proxies that the HTTP gateway is tested behind. To be installed unstarted.
 # shellcheck disable=SC2034
 PACKAGES_PROXIES=(nginx haproxy)

@@ -54,10 +54,19 @@ static void end_with(struct host *h, enum blank_end end)
 	h->end = end;
 }
 
+/* A blank replica has no ACLs, so only administrators' certificates have a role. */
+static bool may_view(void *context, struct bytes principal)
+{
+	const struct host *h = context;
+
+	return master_is_named_administrator(bytes_of_text(h->config->new_cell), principal);
+}
+
 static void publish(struct host *h)
 {
 	h->snapshot->published_ns = clock_now_ns();
 	web_publish(h->web, h->snapshot);
+	web_review_roles(h->web, may_view, h);
 }
 
 static void *pulse_main(void *argument)
@@ -378,6 +387,8 @@ static enum error open_web(struct host *h, char **ret_trouble)
 				   c->plaintext_web_beyond_loopback,
 		.metrics_only = c->web_pages == CONFIG_WEB_METRICS,
 		.local_page = c->web_pages == CONFIG_WEB_LOCAL,
+		.tls = c->tls_web ? c->tls : NULL,
+		.certificates = net_certificates(h->net),
 	};
 
 	h->snapshot = mem_zalloc(sizeof(*h->snapshot));

@@ -51,6 +51,8 @@ static const char run_text[] =
 	"  --tls-peer DIR         use TLS on the peer port; requires a separate CA\n"
 	"  --client-expiry-warning TIME\n"
 	"                         report client certificates that expire within TIME (14d)\n"
+	"  --tls-web yes          use TLS on the web port; pages and metrics then require a\n"
+	"                         client certificate with the role look (no)\n"
 	"  --tls-refuse-in-handshake yes\n"
 	"                         fail the TLS handshake of clients without an accepted\n"
 	"                         certificate, including gRPC health checks (no)\n"
@@ -86,7 +88,7 @@ static const char run_text[] =
 	"                         remote monitoring (no)\n"
 	"  --web-pages WHICH      all; metrics, for only /metrics and health checks; or local,\n"
 	"                         which adds the status page for loopback connections; the\n"
-	"                         status page shows all locks without authentication (all)\n";
+	"                         status page is unauthenticated without --tls-web (all)\n";
 
 /* Blocks SIGHUP, so that one that comes during the start also has the settings read again. It never
  * ends the replica, so a terminal may close. nohup leaves the signal ignored, but Linux keeps one
@@ -174,6 +176,7 @@ static struct web *open_startup_web(const struct config *c)
 		.beyond_loopback = c->insecure_plaintext_beyond_loopback ||
 				   c->plaintext_web_beyond_loopback,
 		.is_starting = true,
+		.tls = c->tls_web ? c->tls : NULL,
 	};
 	struct web *web = NULL;
 	char *trouble = NULL;

@@ -229,16 +229,15 @@ static int try_place(const struct names_place *p)
 }
 
 static void look_at_places(struct check *k, const char *what, const char *address,
-			   const struct names_found *f, bool beyond_loopback)
+			   const struct names_found *f, const char *missing)
 {
 	int code = 0, elsewhere = 0;
 
 	for (uint32_t i = 0; i < f->count && code == 0; i++) {
-		if (!beyond_loopback && !place_is_loopback(&f->places[i])) {
+		if (missing != NULL && !place_is_loopback(&f->places[i])) {
 			tell(k, FINDING_WRONG, what,
-			     "%s is beyond loopback, which needs --tls and --tls-peer: see "
-			     "docs/security.md",
-			     address);
+			     "%s is beyond loopback, which needs %s: see docs/security.md", address,
+			     missing);
 			return;
 		}
 		code = try_place(&f->places[i]);
@@ -260,8 +259,9 @@ static void look_at_places(struct check *k, const char *what, const char *addres
 		tell(k, FINDING_OK, what, "%s is free", address);
 }
 
+/* `missing` names the settings that an address beyond loopback would need, or is NULL. */
 static void look_at_address(struct check *k, const char *what, const char *set, const char *made,
-			    bool beyond_loopback)
+			    const char *missing)
 {
 	const char *address = set != NULL ? set : made;
 	struct names_found found;
@@ -277,21 +277,23 @@ static void look_at_address(struct check *k, const char *what, const char *set, 
 	if (found.count == 0)
 		tell(k, FINDING_WRONG, what, "%s: %s", address, found.trouble);
 	else
-		look_at_places(k, what, address, &found, beyond_loopback);
+		look_at_places(k, what, address, &found, missing);
 }
 
 static void look_at_addresses(struct check *k)
 {
 	const struct config *c = k->config;
+	const char *tls = "--tls and --tls-peer";
+	const char *web = "--tls-web or --plaintext-web-beyond-loopback";
 	bool anywhere = c->insecure_plaintext_beyond_loopback;
 	char *trouble = address_check(c, &k->identity);
 
 	look_at_address(k, "clients", c->listen, k->own != NULL ? k->own->address : NULL,
-			anywhere || c->tls != NULL);
+			anywhere || c->tls != NULL ? NULL : tls);
 	look_at_address(k, "peers", c->listen_peer, k->own != NULL ? k->own->peer_address : NULL,
-			anywhere || c->tls_peer != NULL);
+			anywhere || c->tls_peer != NULL ? NULL : tls);
 	look_at_address(k, "web pages", c->listen_web, k->own != NULL ? k->own->web_address : NULL,
-			anywhere || c->plaintext_web_beyond_loopback);
+			anywhere || c->tls_web || c->plaintext_web_beyond_loopback ? NULL : web);
 	if (trouble != NULL)
 		tell(k, FINDING_NOTE, "addresses", "%s", trouble);
 	free(trouble);

@@ -128,6 +128,7 @@ static const struct setting settings[] = {
 	TEXT("new-cell", new_cell, .check = cell_name_trouble),
 	TEXT("tls", tls),
 	TEXT("tls-peer", tls_peer),
+	FLAG("tls-web", tls_web),
 	FLAG("tls-refuse-in-handshake", tls_refuse_in_handshake),
 	NUMBER("lease-ms", lease_ms),
 	NUMBER("heartbeat-ms", heartbeat_ms),
@@ -205,18 +206,8 @@ static const char *listens_twice(const struct config *c)
 	return NULL;
 }
 
-enum error config_check(const struct config *c, char **ret_trouble)
+static enum error check_tls(const struct config *c, char **ret_trouble)
 {
-	if (c->data == NULL || c->data[0] == '\0') {
-		*ret_trouble = mem_format("say where the data is: --data DIR");
-		return ERROR_INVALID_ARGUMENT;
-	}
-	if (listens_twice(c) != NULL) {
-		*ret_trouble = mem_format("listen, listen-peer and listen-web need a port "
-					  "each, and two of them are %s",
-					  listens_twice(c));
-		return ERROR_INVALID_ARGUMENT;
-	}
 	if ((c->tls == NULL) != (c->tls_peer == NULL)) {
 		*ret_trouble = mem_format(
 			"--%s is set and --%s is not: encrypt both ports or neither, since whoever "
@@ -229,6 +220,28 @@ enum error config_check(const struct config *c, char **ret_trouble)
 					  "tls and tls-peer too. See docs/security.md");
 		return ERROR_INVALID_ARGUMENT;
 	}
+	if (c->tls_web && c->tls == NULL) {
+		*ret_trouble = mem_strdup("tls-web uses the client port's certificate: set tls and "
+					  "tls-peer too. See docs/web-tls.md");
+		return ERROR_INVALID_ARGUMENT;
+	}
+	return ERROR_OK;
+}
+
+enum error config_check(const struct config *c, char **ret_trouble)
+{
+	if (c->data == NULL || c->data[0] == '\0') {
+		*ret_trouble = mem_format("say where the data is: --data DIR");
+		return ERROR_INVALID_ARGUMENT;
+	}
+	if (listens_twice(c) != NULL) {
+		*ret_trouble = mem_format("listen, listen-peer and listen-web need a port "
+					  "each, and two of them are %s",
+					  listens_twice(c));
+		return ERROR_INVALID_ARGUMENT;
+	}
+	if (check_tls(c, ret_trouble) != ERROR_OK)
+		return ERROR_INVALID_ARGUMENT;
 	if (c->lease_ms < CONFIG_LEASE_MIN_MS || c->lease_ms > CONFIG_LEASE_MAX_MS) {
 		*ret_trouble = mem_format("lease-ms is %d to %d, not %lld", CONFIG_LEASE_MIN_MS,
 					  CONFIG_LEASE_MAX_MS, (long long)c->lease_ms);

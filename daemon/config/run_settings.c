@@ -20,6 +20,7 @@ static const struct option options[] = {
 	{"new-cell", required_argument, NULL, 0},
 	{"tls", required_argument, NULL, 0},
 	{"tls-peer", required_argument, NULL, 0},
+	{"tls-web", required_argument, NULL, 0},
 	{"tls-refuse-in-handshake", required_argument, NULL, 0},
 	{"lease-ms", required_argument, NULL, 0},
 	{"heartbeat-ms", required_argument, NULL, 0},

@@ -218,6 +218,8 @@ void net_certificates_review(const struct net *n, struct bytes cell, const char 
 /* Returns why the others would refuse this replica under that number and address; NULL: they would
  * not. The caller frees it. */
 char *net_certificate_misfit(const struct net *n, struct replica_id self, const char *peers_at);
+/* Returns the certificates, which the web port may borrow until net_close(). */
+struct tls_ports *net_certificates(const struct net *n);
 /* Returns the replica that the certificate of the peers' port names; 0: it names none. */
 struct replica_id net_certified_replica(const struct net *n);
 /* Returns the seconds until the certificates of a port end, below 0 afterwards; false: it speaks

@@ -239,12 +239,13 @@ static bool start_net(struct replica *r)
 {
 	const struct store_identity *id = r->identity;
 	const struct store_member *own = replica_own_member(r);
-	const struct web_config web = {
+	struct web_config web = {
 		.address = either(r->config->listen_web, own->web_address),
 		.beyond_loopback = r->config->insecure_plaintext_beyond_loopback ||
 				   r->config->plaintext_web_beyond_loopback,
 		.metrics_only = r->config->web_pages == CONFIG_WEB_METRICS,
 		.local_page = r->config->web_pages == CONFIG_WEB_LOCAL,
+		.tls = r->config->tls_web ? r->config->tls : NULL,
 	};
 	struct net_config c = {
 		.self =
@@ -293,6 +294,7 @@ static bool start_net(struct replica *r)
 	r->web = NULL;
 	if (web.address[0] == '\0')
 		return true;
+	web.certificates = net_certificates(r->net);
 	e = web_open(&web, &r->web, &trouble);
 	if (e != ERROR_OK)
 		refuse("cannot start", trouble, e);

@@ -1,4 +1,4 @@
-/* TLS for the clients of a gateway. As on a replica, the handshake takes any certificate, which is
+/* TLS for the clients of a gateway or the web port. As on the client port, the handshake takes any certificate, which is
  * verified afterwards, and again when it expires or the authorities change. */
 #include "tls/context.h"
 #include "tls/ports.h"
@@ -11,12 +11,12 @@
 #include "base/clock.h"
 
 struct tls_server {
-	struct tls_ports *ports;         /* owned */
+	struct tls_ports *ports;         /* owned, unless `shares_ports` */
 	struct credentials *credentials; /* owned */
 	SSL_CTX *context;                /* owned; NULL: OpenSSL makes none */
 	uint64_t generation;             /* counts the changes of the credentials */
 	int64_t now_unix_s;
-	bool needs_certificate, is_https;
+	bool needs_certificate, is_https, is_web, shares_ports;
 };
 
 struct tls_stream {
@@ -26,6 +26,7 @@ struct tls_stream {
 	char *subject, *trouble; /* owned; NULL: none */
 	uint64_t generation;     /* of the credentials that accepted the client */
 	int64_t until_unix_s;
+	struct client_verdict verdict; /* for tls_stream_principal() */
 };
 
 /* ---- the server ----------------------------------------------------------------------------- */
@@ -62,6 +63,26 @@ enum error tls_server_open_https(const char *directory, struct tls_server **ret_
 	return server_open(directory, false, true, ret_server, ret_trouble);
 }
 
+enum error tls_server_open_web(const char *directory, struct tls_ports *shared,
+			       struct tls_server **ret_server, char **ret_trouble)
+{
+	struct tls_ports *ports = shared;
+	struct tls_server *s;
+
+	if (shared == NULL) {
+		enum error e = tls_ports_open(directory, NULL, &ports, ret_trouble);
+
+		if (e != ERROR_OK)
+			return e;
+		tls_ports_watch(ports, NULL, NULL);
+	}
+	s = mem_zalloc(sizeof(*s));
+	*s = (struct tls_server){.ports = ports, .is_web = true, .shares_ports = shared != NULL};
+	(void)tls_server_renew(s);
+	*ret_server = s;
+	return ERROR_OK;
+}
+
 int64_t tls_server_renew(struct tls_server *s)
 {
 	struct credentials *newest = tls_port_credentials(s->ports, TLS_CLIENTS);
@@ -69,11 +90,11 @@ int64_t tls_server_renew(struct tls_server *s)
 	if (newest != s->credentials) {
 		SSL_CTX *context = tls_context_new(newest);
 
-		if (context != NULL && s->is_https) {
-			/* Without ALPN, clients use HTTP/1.1. */
+		/* Without ALPN, clients use HTTP/1.1. */
+		if (context != NULL && (s->is_https || s->is_web))
 			SSL_CTX_set_alpn_select_cb(context, NULL, NULL);
+		if (context != NULL && s->is_https)
 			SSL_CTX_set_verify(context, SSL_VERIFY_NONE, NULL);
-		}
 		if (context != NULL) {
 			SSL_CTX_free(s->context);
 			s->context = context;
@@ -94,7 +115,8 @@ void tls_server_free(struct tls_server *s)
 		return;
 	SSL_CTX_free(s->context);
 	credentials_unref(s->credentials);
-	tls_ports_free(s->ports);
+	if (!s->shares_ports)
+		tls_ports_free(s->ports);
 	free(s);
 }
 
@@ -118,6 +140,7 @@ void tls_stream_free(struct tls_stream *t)
 	if (t == NULL)
 		return;
 	SSL_free(t->ssl);
+	client_verdict_release(&t->verdict);
 	free(t->subject);
 	free(t->trouble);
 	free(t);
@@ -185,7 +208,9 @@ enum tls_progress tls_stream_receive(struct tls_stream *t, struct bytes received
 	ERR_clear_error();
 	if (t->subject == NULL && (result = SSL_do_handshake(t->ssl)) != 1)
 		return progress_of(t, result);
-	if (!is_identified(t) && !identify(t))
+	if (t->server->is_web && t->subject == NULL)
+		t->subject = mem_strdup(""); /* marks the end of the handshake */
+	if (!t->server->is_web && !is_identified(t) && !identify(t))
 		return TLS_STREAM_FAILED;
 	while ((result = SSL_read(t->ssl, record, sizeof(record))) > 0)
 		CHECK(buffer_append(plain, (struct bytes){record, (size_t)result}));
@@ -219,6 +244,24 @@ void tls_stream_close(struct tls_stream *t, struct buffer *out)
 const char *tls_stream_subject(const struct tls_stream *t)
 {
 	return t->subject;
+}
+
+const char *tls_stream_principal(struct tls_stream *t, const char **ret_refusal)
+{
+	const struct tls_server *s = t->server;
+	struct client_verdict *v = &t->verdict;
+
+	CHECK(s->is_web && t->subject != NULL);
+	if (!is_identified(t)) {
+		client_verdict_release(v);
+		verify_presented(s->credentials, SSL_get0_peer_certificate(t->ssl),
+				 SSL_get_peer_cert_chain(t->ssl), s->now_unix_s, v);
+		t->generation = s->generation;
+		/* A rejected certificate may become valid in the next second. */
+		t->until_unix_s = v->refusal == NULL ? v->until_unix_s : s->now_unix_s;
+	}
+	*ret_refusal = v->refusal;
+	return v->principal;
 }
 
 const char *tls_stream_trouble(const struct tls_stream *t)

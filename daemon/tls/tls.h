@@ -214,7 +214,7 @@ void tls_acceptor_counters(struct tls_acceptor *a, struct tls_counters *ret_coun
  * the reference. Any thread. */
 struct client_identity *tls_acceptor_first_to_expire(struct tls_acceptor *a);
 
-/* ---- clients of a gateway ------------------------------------------------------------------- */
+/* ---- clients of a gateway or the web port --------------------------------------------------- */
 
 /* A gateway serves its sockets itself, on one thread. These functions turn bytes into bytes. */
 struct tls_server;
@@ -227,6 +227,10 @@ MUST_USE enum error tls_server_open(const char *directory, bool needs_certificat
 /* Does the same for HTTP/1.1, whose clients are not asked for certificates. */
 MUST_USE enum error tls_server_open_https(const char *directory, struct tls_server **ret_server,
 					  char **ret_trouble);
+/* Does the same for a replica's web port, where a missing or rejected certificate does not fail the
+ * stream. Unless `shared` is NULL, the server borrows it instead of reading the directory. */
+MUST_USE enum error tls_server_open_web(const char *directory, struct tls_ports *shared,
+					struct tls_server **ret_server, char **ret_trouble);
 /* Takes the newest credentials and the time. Call it each second or more often. Returns the seconds
  * until the server's certificate expires. */
 int64_t tls_server_renew(struct tls_server *s);
@@ -257,6 +261,9 @@ void tls_stream_close(struct tls_stream *t, struct buffer *out);
 /* Returns the subject of the client's certificate as Java writes it (RFC 2253); empty: it showed
  * none. NULL: the handshake is not over, or has failed. */
 const char *tls_stream_subject(const struct tls_stream *t);
+/* For the web port, after the handshake: returns the principal that the client port would see now,
+ * or NULL with the reason. Both are valid until the next tls_server_renew(). */
+const char *tls_stream_principal(struct tls_stream *t, const char **ret_refusal);
 /* Returns why the stream has failed. */
 const char *tls_stream_trouble(const struct tls_stream *t);
 

@@ -4,6 +4,6 @@ web_files = custom_target('web_files', output: 'page_files.c',
     'page/sessions.js', 'page/space.js', 'page/waits.js'],
   command: [python, files('embed.py'), '@OUTPUT@', '@INPUT@'])
 web_lib = static_library('web', files('lookups.c', 'metrics.c', 'status.c', 'trends.c', 'web.c'),
-  files('local_host.c', 'metric_list.c'), web_files,
+  files('https.c', 'local_host.c', 'metric_list.c', 'viewers.c'), web_files,
   include_directories: [lib_inc, daemon_inc], dependencies: [microhttpd_dep, threads_dep])
-web_dep = declare_dependency(link_with: web_lib, dependencies: [base_dep, microhttpd_dep])
+web_dep = declare_dependency(link_with: web_lib, dependencies: [base_dep, microhttpd_dep, tls_dep])

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/os/place.h"
 #include "base/time.h"
+#include "web/https.h"
 #include "web/lookups.h"
 #include "web/page.h"
 
@@ -28,9 +29,6 @@
 #define CONTENT_POLICY                                                                             \
 	"default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "            \
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-#define CONNECTIONS_MAX 256
-/* Prometheus asks each minute at least, and keeps its connection meanwhile. */
-#define CONNECTION_TIMEOUT_S 75
 #define LOOKUP_PATIENCE_S 5
 /* Age from which the last snapshot says that the loop hangs: the loop publishes one each half
  * second. */
@@ -44,7 +42,9 @@ struct board_text {
 
 struct web {
 	bool loopback_only, metrics_only, local_page, of_gateway;
-	bool is_starting, is_authenticated;
+	bool is_starting;
+	struct https *https;     /* owned; NULL: `daemons` serve plain HTTP */
+	struct viewers *viewers; /* owned; NULL without TLS, and while starting */
 	uint32_t daemon_count;
 	struct MHD_Daemon *daemons[NAMES_PLACES_MAX]; /* one for each address of the host */
 	pthread_mutex_t mutex;
@@ -225,27 +225,24 @@ static bool end_is_loopback(const struct names_place *p)
 
 /* Both ends count, because a sidecar proxy may pass other pods' requests from a loopback address
  * to the pod's address. */
-static bool is_over_loopback(struct MHD_Connection *connection)
+static bool is_over_loopback(int fd)
 {
-	const union MHD_ConnectionInfo *info =
-		MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
 	struct names_place own = {.size = sizeof(own.address)}, peer = own;
 
-	return info != NULL &&
-	       getsockname(info->connect_fd, (struct sockaddr *)&own.address, &own.size) == 0 &&
-	       getpeername(info->connect_fd, (struct sockaddr *)&peer.address, &peer.size) == 0 &&
+	return getsockname(fd, (struct sockaddr *)&own.address, &own.size) == 0 &&
+	       getpeername(fd, (struct sockaddr *)&peer.address, &peer.size) == 0 &&
 	       end_is_loopback(&own) && end_is_loopback(&peer);
 }
 
 /* Returns whether the request names this host by number, or as localhost, if the page is only for
  * loopback. This protects from DNS rebinding: an outside page whose host name points to this
- * machine would otherwise be allowed to read the answers. */
+ * machine would otherwise be allowed to read the answers. With TLS, the browser checks the name. */
 static bool host_header_is_local(const struct web *w, struct MHD_Connection *connection)
 {
 	const char *host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND,
 						       MHD_HTTP_HEADER_HOST);
 
-	return web_page_is_open(w) || web_host_is_local(host);
+	return web_is_authenticated(w) || web_page_is_open(w) || web_host_is_local(host);
 }
 
 static enum MHD_Result refuse_host_header(struct MHD_Connection *connection)
@@ -387,8 +384,33 @@ void web_answer_lookup(struct web *w, web_answer_maker *make, void *context)
 
 /* ---- requests ------------------------------------------------------------------------------- */
 
+/* Without TLS, every caller is allowed. */
+static struct https_caller caller_of(struct web *w, struct MHD_Connection *connection)
+{
+	const union MHD_ConnectionInfo *info;
+
+	if (w->https != NULL)
+		return https_caller(w->https, connection);
+	info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+	return (struct https_caller){.access = VIEWER_ALLOWED,
+				     .fd = info != NULL ? info->connect_fd : -1};
+}
+
+static enum MHD_Result refuse_caller(struct MHD_Connection *connection,
+				     const struct https_caller *caller, const char *cell)
+{
+	const unsigned code = caller->access == VIEWER_UNDECIDED ? MHD_HTTP_SERVICE_UNAVAILABLE
+								 : MHD_HTTP_FORBIDDEN;
+	char *text = https_refusal(caller, cell);
+	const enum MHD_Result result = respond(connection, code, "text/plain", text);
+
+	free(text);
+	return result;
+}
+
 static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, const char *url)
 {
+	const struct https_caller caller = caller_of(w, connection);
 	struct web_snapshot s;
 
 	if (w->is_starting && strcmp(url, "/livez") == 0)
@@ -401,6 +423,10 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 	pthread_mutex_lock(&w->mutex);
 	s = w->snapshot;
 	pthread_mutex_unlock(&w->mutex);
+	/* The message may contain paths, addresses and principals. */
+	if (caller.access != VIEWER_ALLOWED)
+		snprintf(s.trouble, sizeof(s.trouble),
+			 "this replica does not participate in the cell; see its log");
 	if (strcmp(url, "/healthz") == 0)
 		return health_check(connection, &s, objection_of(&s, s.why_unhealthy));
 	if (strcmp(url, "/readyz") == 0)
@@ -408,6 +434,8 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 	/* A restart repairs a loop that hangs, and nothing else. */
 	if (strcmp(url, "/livez") == 0)
 		return health_check(connection, &s, NULL);
+	if (caller.access != VIEWER_ALLOWED)
+		return refuse_caller(connection, &caller, s.cell);
 	if (strcmp(url, "/metrics") == 0)
 		return metrics(connection, &s);
 	if (w->metrics_only)
@@ -415,7 +443,7 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 			connection, MHD_HTTP_NOT_FOUND, "text/plain",
 			"there are only /readyz, /healthz, /livez and /metrics, because this "
 			"replica has the setting web-pages = metrics\n");
-	if (w->local_page && !is_over_loopback(connection))
+	if (w->local_page && !is_over_loopback(caller.fd))
 		return respond(
 			connection, MHD_HTTP_NOT_FOUND, "text/plain",
 			"the status page is served only over loopback (web-pages = local): use "
@@ -475,10 +503,14 @@ static int serve(struct web *w, const struct names_place *p)
 
 	if (code != 0)
 		return code;
+	if (w->https != NULL) {
+		https_listen(w->https, fd);
+		return 0;
+	}
 	d = MHD_start_daemon(MHD_USE_EPOLL_INTERNAL_THREAD, 0, NULL, NULL, on_request, w,
 			     MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
-			     (unsigned)CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
-			     (unsigned)CONNECTION_TIMEOUT_S, MHD_OPTION_END);
+			     (unsigned)WEB_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
+			     (unsigned)WEB_CONNECTION_TIMEOUT_S, MHD_OPTION_END);
 	if (d == NULL)
 		return errno != 0 ? errno : EAGAIN;
 	w->daemons[w->daemon_count++] = d;
@@ -491,13 +523,15 @@ static enum error serve_all(struct web *w, const char *address, const struct nam
 			    char **ret_trouble)
 {
 	char where[PLACE_TEXT_BYTES];
-	int elsewhere = 0;
+	bool listens = false;
+	int failure = 0;
 
 	for (uint32_t i = 0; i < f->count; i++) {
 		int code = serve(w, &f->places[i]);
 
+		listens |= code == 0;
 		if (place_is_elsewhere(code)) {
-			elsewhere = code;
+			failure = code;
 		} else if (code != 0) {
 			place_format(&f->places[i], where);
 			*ret_trouble = mem_format("cannot listen on %s for web pages: %s", where,
@@ -505,16 +539,20 @@ static enum error serve_all(struct web *w, const char *address, const struct nam
 			return ERROR_UNAVAILABLE;
 		}
 	}
-	if (w->daemon_count > 0)
+	if (listens)
+		failure = w->https != NULL ? https_start(w->https, on_request, w) : 0;
+	if (failure == 0)
 		return ERROR_OK;
 	*ret_trouble = mem_format("cannot listen on %s for web pages: %s", address,
-				  strerror(elsewhere));
+				  strerror(failure));
 	return ERROR_UNAVAILABLE;
 }
 
-static enum error find(const char *address, bool beyond_loopback, struct names_found *ret_found,
+static enum error find(const struct web_config *config, struct names_found *ret_found,
 		       char **ret_trouble)
 {
+	const bool beyond_loopback = config->beyond_loopback || config->tls != NULL;
+	const char *address = config->address;
 	struct address a;
 	const char *wrong = address_parse(bytes_of_text(address), &a);
 
@@ -534,8 +572,8 @@ static enum error find(const char *address, bool beyond_loopback, struct names_f
 			continue;
 		*ret_trouble = mem_format(
 			"web address %s is not loopback, and pages are sent in plain text; see "
-			"--plaintext-web-beyond-loopback",
-			address);
+			"%s--plaintext-web-beyond-loopback",
+			address, config->of_gateway ? "" : "--tls-web or ");
 		return ERROR_INVALID_ARGUMENT;
 	}
 	return ERROR_OK;
@@ -545,15 +583,18 @@ enum error web_check(const struct web_config *config, char **ret_trouble)
 {
 	struct names_found found;
 
-	return find(config->address, config->beyond_loopback, &found, ret_trouble);
+	return find(config, &found, ret_trouble);
 }
 
 enum error web_open(const struct web_config *config, struct web **ret_web, char **ret_trouble)
 {
 	struct names_found found;
-	enum error e = find(config->address, config->beyond_loopback, &found, ret_trouble);
+	enum error e = find(config, &found, ret_trouble);
+	struct tls_server *tls = NULL;
 	struct web *w;
 
+	if (e == ERROR_OK && config->tls != NULL)
+		e = tls_server_open_web(config->tls, config->certificates, &tls, ret_trouble);
 	if (e != ERROR_OK)
 		return e;
 	places_choose_port(&found);
@@ -563,6 +604,10 @@ enum error web_open(const struct web_config *config, struct web **ret_web, char 
 	w->local_page = config->local_page;
 	w->of_gateway = config->of_gateway;
 	w->is_starting = config->is_starting;
+	if (tls != NULL) {
+		w->viewers = config->is_starting ? NULL : viewers_new();
+		w->https = https_new(tls, w->viewers);
+	}
 	w->loopback_only = true;
 	for (uint32_t i = 0; i < found.count; i++)
 		w->loopback_only &= place_is_loopback(&found.places[i]);
@@ -577,12 +622,19 @@ enum error web_open(const struct web_config *config, struct web **ret_web, char 
 
 bool web_page_is_open(const struct web *w)
 {
-	return w != NULL && !w->loopback_only && !w->metrics_only && !w->local_page;
+	return w != NULL && w->https == NULL && !w->loopback_only && !w->metrics_only &&
+	       !w->local_page;
 }
 
 bool web_is_authenticated(const struct web *w)
 {
-	return w != NULL && w->is_authenticated;
+	return w != NULL && w->https != NULL;
+}
+
+void web_review_roles(struct web *w, web_role_check *may_look, void *context)
+{
+	if (w != NULL && w->viewers != NULL)
+		viewers_review(w->viewers, may_look, context);
 }
 
 void web_publish(struct web *w, const struct web_snapshot *snapshot)
@@ -606,6 +658,8 @@ void web_close(struct web *w)
 {
 	if (w == NULL)
 		return;
+	https_free(w->https);
+	viewers_free(w->viewers);
 	while (w->daemon_count > 0)
 		MHD_stop_daemon(w->daemons[--w->daemon_count]);
 	board_leave(w, w->board);

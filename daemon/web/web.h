@@ -16,9 +16,11 @@
  * A gateway has the first four.
  *
  * It never touches the replica's state. The loop publishes snapshots, and while the status page is
- * open also a board: a list of locks and sessions. Pages are made of the newest ones. This is plain
- * HTTP without identities, so it listens on loopback, unless a flag allows plain text elsewhere;
- * nothing can be changed here.
+ * open also a board: a list of locks and sessions. Pages are made of the newest ones. Nothing can be
+ * changed here.
+ *
+ * Plain HTTP has no identities, so it is served only on loopback, unless a flag allows more. With
+ * TLS (https.h), everything but the health checks requires the role "look" (viewers.h).
  */
 #ifndef CHUBBY_WEB_WEB_H
 #define CHUBBY_WEB_WEB_H
@@ -138,6 +140,9 @@ struct web_config {
 	bool is_starting;     /* nothing is published: /livez succeeds, and all other pages fail */
 	bool of_gateway;      /* the same, and they show what web_publish_gateway() takes */
 	bool local_page;      /* the status page is served only to connections over loopback */
+	const char *tls;      /* the client port's certificate directory; NULL: plain HTTP */
+	/* Borrowed from the client port once that is open; NULL: the web reads `tls` itself. */
+	struct tls_ports *certificates;
 };
 
 /* Listens on every address of the host. *ret_trouble: a sentence that the caller frees. */
@@ -145,10 +150,14 @@ MUST_USE enum error web_open(const struct web_config *config, struct web **ret_w
 			     char **ret_trouble);
 /* Says whether the address is allowed, and does not listen. */
 MUST_USE enum error web_check(const struct web_config *config, char **ret_trouble);
-/* Returns whether other machines may read the status page. `w` may be NULL: then no. */
+/* Returns whether other machines may read the status page anonymously. `w` may be NULL: then no. */
 bool web_page_is_open(const struct web *w);
 /* Returns whether pages and metrics require the role "look". `w` may be NULL: then no. */
 bool web_is_authenticated(const struct web *w);
+typedef bool web_role_check(void *context, struct bytes principal);
+/* Decides again which recent callers have the role "look". Call it with each snapshot. `w` may be
+ * NULL. */
+void web_review_roles(struct web *w, web_role_check *may_look, void *context);
 /* Copies the snapshot for the next pages. Any thread. */
 void web_publish(struct web *w, const struct web_snapshot *snapshot);
 void web_publish_gateway(struct web *w, const struct web_gateway *gateway);

@@ -97,6 +97,7 @@ nav:
       - Security:
           - docs/security.md
           - docs/access.md
+          - docs/web-tls.md
           - docs/teams.md
       - Failures:
           - docs/damage.md

@@ -54,22 +54,35 @@ def shoot(c, replica, name, size, *options):
 class Browser:
     """A Chromium that stays open at the page, and is driven by its DevTools protocol."""
 
-    def __init__(self, c, replica):
-        self.url = f"http://127.0.0.1:{c.base + 200 + replica}/"
+    def __init__(self, c, replica, tls_home=None):
+        """With `tls_home`, it uses HTTPS and the certificates imported in that home directory."""
+        self.tls_home = tls_home
+        self.url = f"{'https' if tls_home else 'http'}://127.0.0.1:{c.base + 200 + replica}/"
         self.number, self.rest, self.session = 0, b"", {}
 
     def __enter__(self):
         self.home = tempfile.TemporaryDirectory(prefix="chubby-browser-",
                                                 ignore_cleanup_errors=True)
+        if self.tls_home:
+            self.preselect_certificate()
         self.process = subprocess.Popen(
             ["sh", "-c", 'exec "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1', "sh", *CHROMIUM,
              f"--user-data-dir={self.home.name}", "--remote-debugging-pipe"],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0,
+            env=dict(os.environ, HOME=self.tls_home) if self.tls_home else None)
         target = self.call("Target.createTarget", url=self.url)
         self.session = self.call("Target.attachToTarget", **target, flatten=True)
         self.call("Emulation.setFocusEmulationEnabled", enabled=True)
         self.call("Emulation.setScrollbarsHidden", hidden=True)
         return self
+
+    def preselect_certificate(self) -> None:
+        """Replaces the dialog in which a person selects the client certificate."""
+        rule: dict[str, object] = {
+            "auto_select_certificate": {"*,*": {"setting": {"filters": [{}]}}}}
+        os.mkdir(f"{self.home.name}/Default")
+        with open(f"{self.home.name}/Default/Preferences", "w", encoding="utf-8") as file:
+            json.dump({"profile": {"content_settings": {"exceptions": rule}}}, file)
 
     def __exit__(self, *_):
         self.process.terminate()

@@ -20,6 +20,11 @@ void net_certificates_review(const struct net *n, struct bytes cell, const char 
 	tls_ports_review(n->tls, n->peers->self.replica, cell, clients_at, peers_at);
 }
 
+struct tls_ports *net_certificates(const struct net *n)
+{
+	return n->tls;
+}
+
 struct replica_id net_certified_replica(const struct net *n)
 {
 	return tls_ports_own_replica(n->tls);

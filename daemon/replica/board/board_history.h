@@ -6,7 +6,7 @@
 
 #define BOARD_HOLDS_MAX 50
 
-/* The web port knows no principals, so it must not reveal a past that the cell would refuse to its
+/* A plaintext web port knows no principals, so it must not reveal a past that the cell would refuse to its
  * readers. Present holders are shown in any case, as on the board. */
 enum board_reveal {
 	BOARD_REVEAL_NONE,

@@ -272,6 +272,18 @@ static void publish_meters(const struct replica *r, const struct store_counters 
 	memcpy(s->events, m->events, sizeof(s->events));
 }
 
+/* Applies the client port's check for ListSessions, which requires the role "look". It reads this
+ * replica's copy of the ACLs, so it does not need a quorum. */
+static bool may_view(void *context, struct bytes principal)
+{
+	const struct master *master = context;
+	const struct request request = {.kind = MESSAGE_LIST_SESSIONS, .principal = principal};
+	char why[WIRE_TEXT_MAX_BYTES];
+	struct reply refusal;
+
+	return master != NULL && !master_refuses(master, &request, &refusal, why);
+}
+
 void replica_publish(struct replica *r)
 {
 	const struct paxos *paxos = engine_paxos(r->engine);
@@ -326,6 +338,7 @@ void replica_publish(struct replica *r)
 		survey_release(&r->survey);
 	replica_metrics(r, &s.metrics);
 	web_publish(r->web, &s);
+	web_review_roles(r->web, may_view, engine_master(r->engine));
 }
 
 /* ---- the web page's board ------------------------------------------------------------------- */
@@ -346,6 +359,9 @@ static bool make_answer(void *context, const struct web_question *q, struct buff
 	if (web_page_is_open(r->web) &&
 	    (r->config->tls != NULL || !r->config->insecure_plaintext_beyond_loopback))
 		reveal = BOARD_REVEAL_NONE;
+	/* The role "look" may read every history on the client port too. */
+	if (web_is_authenticated(r->web))
+		reveal = BOARD_REVEAL_ALL;
 	return board_lookup(&from, q, reveal, ret_text);
 }
 

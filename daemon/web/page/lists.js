@@ -25,7 +25,7 @@ function follow(url, take, fail) {
 			let wait = EVERY_MS;
 			try {
 				const answer = await fetch(url, {signal: AbortSignal.timeout(5000)});
-				const body = await answer.json();
+				const body = answer.status === 403 ? {error: await answer.text()} : await answer.json();
 				if (stopped)
 					return;
 				if (answer.status === 202 || answer.status === 429) {

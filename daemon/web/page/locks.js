@@ -142,7 +142,7 @@ function drawLock({rows: [lock], slots}) {
 }
 
 function drawHistory({holds, more}) {
-	say("history-note", !holds ? "This port does not check who asks, so it withholds the earlier holds. Use the command."
+	say("history-note", !holds ? "This port does not check who asks, so it withholds the earlier holds. Use the command, or set tls-web = yes."
 		: more ? "These are the latest holds. The command shows all." : holds.length === 0 ? "The cell remembers no earlier hold." : "");
 	showPage("holds", holds ?? [], (h, now) => make("tr", null, {}, whoCell(h), sinceCell(h, now), labelled("token", h.token),
 		labelled("end", h.reason || ENDS[h.end] || h.end, ENDS[h.end] === "released" ? "" : "warn-text")));

@@ -333,12 +333,12 @@ async function ask() {
 	try {
 		const answer = await fetch("status.json", {cache: "no-store", signal: AbortSignal.timeout(5000)});
 		if (!answer.ok)
-			throw new Error(await answer.text());
+			throw new Error(await answer.text(), {cause: answer.status});
 		render(await answer.json());
 		wait = latest.board ? EVERY_MS : EVERY_MS / 10;
 	} catch (error) {
 		at("verdict").className = "bad";
-		at("verdict").textContent = latest
+		at("verdict").textContent = error.cause === 403 ? plain(error.message.replaceAll("\n", " ")) : latest
 			? `This replica does not answer since ${clock(latest.now)}; what follows is older.`
 			: `This replica does not answer: ${plain(error.message)}`;
 	}
