@@ -1,11 +1,13 @@
 """deploy/helm/chubby and the examples of deploy/kubernetes, in the cluster of cluster.py: the life
 of one cell, from empty volumes to a second installation."""
+import base64
 import contextlib
 import glob
 import json
 import os
 import re
 import signal
+import socket
 import ssl
 import subprocess
 import sys
@@ -23,6 +25,7 @@ from charts import CHART, EXAMPLES, Cell
 from cluster import NODES, Refused, cluster
 from issuer import ACCOUNT, API
 from kubelet import fetch
+from probes import ANONYMOUS
 
 cases.story(cluster)
 APPLICATIONS = ["--set", "applications={shop,shop-2}", "--set", "minReadySeconds=1"]
@@ -361,15 +364,43 @@ def upgrade(c):
     """an upgrade replaces each replica by one with another address, and a holder keeps its lock"""
     cell = Cell(c, "locks")
     cell.hold("chubby-administrator")
+    cell.chubby("put", "/ls/berlin/acl/look", "spiffe://berlin/client/anna")
     before = {pod.address for pod in cell.replicas()}
     cell.helm("upgrade", *APPLICATIONS, "--set",
-              "image.tag=next,backups.every=1m,settings.keep-slots=2000000")
+              "image.tag=next,backups.every=1m,settings.keep-slots=2000000,monitoring.tls=true")
     cell.settle()
     assert not before & {pod.address for pod in cell.replicas()}
     cell.check_holder()
     tokens_grow(cell)
     r = cell.helm("upgrade", *APPLICATIONS, "--set", "cell=rome", check=False)
     assert r.returncode != 0 and "renamed" in r.stderr, r
+
+
+@case
+def monitoring_with_tls(c):
+    """with monitoring.tls, the metrics need the certificate that the PodMonitor names"""
+    def saved(selector):
+        data = c.get("v1", "Secret", "locks", selector["name"])["data"][selector["key"]]
+        return c.write("monitoring-" + selector["key"], base64.b64decode(data).decode())
+
+    cell = Cell(c, "locks")
+    endpoint, = c.get("monitoring.coreos.com/v1", "PodMonitor", "locks",
+                      "chubby")["spec"]["podMetricsEndpoints"]
+    files = endpoint["tlsConfig"]
+    context = ssl.create_default_context(cafile=saved(files["ca"]["secret"]))
+    context.load_cert_chain(saved(files["cert"]["secret"]), saved(files["keySecret"]))
+    assert endpoint["scheme"] == "https"
+    for pod in cell.replicas():
+        host, port = endpoint["relabelings"][-1]["replacement"].replace("${1}", pod.name).split(":")
+        context.check_hostname = True
+        context.wrap_socket(socket.create_connection((pod.address, port)),
+                            server_hostname=host).close()
+        context.check_hostname = False
+        assert "chubby_is_master" in c.wait_for(
+            "metrics", lambda at=(pod.address, port): fetch(*at, "/metrics", context))
+        assert fetch(pod.address, port, "/metrics", ANONYMOUS) is None
+    assert cell.chubby("cat", "/ls/berlin/acl/look").split() == [
+        "spiffe://berlin/client/anna", "spiffe://berlin/monitoring/kubernetes"]
 
 
 @case

@@ -3,16 +3,22 @@ import concurrent.futures
 import contextlib
 import http.client
 import socket
+import ssl
 import time
 
 # This replaces timeoutSeconds, so that a busy test machine does not fail probes.
 TIMEOUT_S = 5
 workers = concurrent.futures.ThreadPoolExecutor(16)
+# The kubelet neither presents a certificate nor verifies the pod's.
+ANONYMOUS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+ANONYMOUS.check_hostname, ANONYMOUS.verify_mode = False, ssl.CERT_NONE
 
 
-def fetch(address, port, path):
+def fetch(address, port, path, tls=None):
     """Returns the text of a web page, or None."""
-    with contextlib.closing(http.client.HTTPConnection(address, port, TIMEOUT_S)) as connection:
+    connection = (http.client.HTTPSConnection(address, port, timeout=TIMEOUT_S, context=tls) if tls
+                  else http.client.HTTPConnection(address, port, TIMEOUT_S))
+    with contextlib.closing(connection):
         with contextlib.suppress(OSError, http.client.HTTPException):
             connection.request("GET", path)
             answer = connection.getresponse()
@@ -30,7 +36,8 @@ def perform(container, action):
     ports = {port.get("name"): port["containerPort"] for port in container.spec.get("ports", [])}
     address = container.pod.address, ports.get(target["port"], target["port"])
     if "httpGet" in action:
-        return fetch(*address, target["path"]) is not None
+        tls = ANONYMOUS if target.get("scheme") == "HTTPS" else None
+        return fetch(*address, target["path"], tls) is not None
     with contextlib.suppress(OSError), socket.create_connection(address, TIMEOUT_S):
         return True
     return False

@@ -120,6 +120,9 @@ monitoring:
   enabled: true
   # The labels by which your Prometheus selects them.
   labels: {}
+  # Serves the replicas' metrics and status page with TLS, and only to callers with the role `look`.
+  # The PodMonitor then uses the certificate in the Secret chubby-monitoring.
+  tls: false
 
 # A pod in which an administrator runs the command line tool.
 desk:

@@ -29,6 +29,15 @@ restartPolicy: OnFailure
         chubby acl init /ls/$CHUBBY_CELL/claims "spiffe://$CHUBBY_CELL/gateway/kubernetes" --read claims --write claims --change administer
         {{- end }}
         {{- end }}
+        {{- if .Values.monitoring.tls }}
+        # Prometheus is added to the principals with the role `look`. Status 2 means that there are none.
+        look=$(chubby cat /ls/$CHUBBY_CELL/acl/look) || [ $? = 2 ]
+        monitoring=spiffe://$CHUBBY_CELL/monitoring/kubernetes
+        case $look in
+        *"$monitoring"*) ;;
+        *) printf '%s\n' ${look:+"$look"} "$monitoring" | chubby put /ls/$CHUBBY_CELL/acl/look ;;
+        esac
+        {{- end }}
         # A cell from version 0.4.0 moves from its pods' names to their Services. Status 2 means
         # that a replica is not a member yet; the resize adds it with its Service's name.
         {{- range $i := until (int .Values.replicas) }}

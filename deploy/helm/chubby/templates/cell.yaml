@@ -54,8 +54,12 @@ spec:
             - --listen=[::]:7401
             - --listen-peer=[::]:7501
             - --listen-web=[::]:7601
+            {{- if .Values.monitoring.tls }}
+            - --tls-web=yes
+            {{- else }}
             - --plaintext-web-beyond-loopback=yes
             - --web-pages=local
+            {{- end }}
             - --tls=/tls/$(POD_NAME)/client-port
             - --tls-peer=/tls/$(POD_NAME)/peer-port
             - --advertise=$(POD_NAME).{{ $ns }}.svc:7401
@@ -86,16 +90,16 @@ spec:
           # A replica is ready while it counts toward the quorum; three failed probes outlast an
           # election. Only a hung event loop fails the liveness probe.
           startupProbe:
-            httpGet: {path: /livez, port: web}
+            httpGet: {path: /livez, port: web{{ if .Values.monitoring.tls }}, scheme: HTTPS{{ end }}}
             periodSeconds: 2
             failureThreshold: 1800
             terminationGracePeriodSeconds: 30
           readinessProbe:
-            httpGet: {path: /readyz, port: web}
+            httpGet: {path: /readyz, port: web{{ if .Values.monitoring.tls }}, scheme: HTTPS{{ end }}}
             periodSeconds: 2
             failureThreshold: 3
           livenessProbe:
-            httpGet: {path: /livez, port: web}
+            httpGet: {path: /livez, port: web{{ if .Values.monitoring.tls }}, scheme: HTTPS{{ end }}}
             periodSeconds: 10
             failureThreshold: 3
             # A hung replica does not react to SIGTERM, and is of no use to the quorum.

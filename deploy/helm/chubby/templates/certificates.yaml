@@ -82,3 +82,15 @@ spec:
   usages: ["digital signature", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {{ include "chubby.clientsIssuer" . }}
+{{- if .Values.monitoring.tls }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-monitoring, namespace: {{ quote $ns }}}
+spec:
+  secretName: chubby-monitoring
+  uris: ["spiffe://{{ .Values.cell }}/monitoring/kubernetes"]
+  usages: ["digital signature", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {{ include "chubby.clientsIssuer" . }}
+{{- end }}

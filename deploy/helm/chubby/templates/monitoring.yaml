@@ -12,6 +12,17 @@ spec:
   podMetricsEndpoints:
     - port: web
       interval: 10s
+      {{- $hasTLS := and $.Values.monitoring.tls (eq $job "chubby") }}
+      {{- if $hasTLS }}
+      {{- $ca := (include "chubby.authorities" $ | fromYaml).clients }}
+      scheme: https
+      tlsConfig:
+        ca:
+          secret: {name: {{ empty $ca.bundle | ternary "chubby-monitoring" $ca.bundleSecret }}, key: ca.crt}
+        cert:
+          secret: {name: chubby-monitoring, key: tls.crt}
+        keySecret: {name: chubby-monitoring, key: tls.key}
+      {{- end }}
       # The alerts and the dashboard expect these labels. A pod's name outlasts its address.
       relabelings:
         - {action: replace, targetLabel: job, replacement: {{ $job }}}
@@ -20,6 +31,13 @@ spec:
           targetLabel: instance
           sourceLabels: [__meta_kubernetes_pod_name, __meta_kubernetes_namespace]
           separator: .
+        {{- if $hasTLS }}
+        # A replica's certificate has its DNS names, but not its address.
+        - action: replace
+          targetLabel: __address__
+          sourceLabels: [__meta_kubernetes_pod_name]
+          replacement: ${1}.replicas.{{ $.Release.Namespace }}.svc:7601
+        {{- end }}
 ---
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
