@@ -6,13 +6,14 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "common/acl_walk.h"
 
 /* Attempts to change the names, since another client may change one of them meanwhile. */
 #define TRIES 5
 
 static struct {
 	const char *acl[3]; /* to read, write, change; NULL: not given */
-	bool recursive;
+	bool recursive, protect_existing;
 } options;
 
 static const struct option_row option_rows[] = {
@@ -22,6 +23,8 @@ static const struct option_row option_rows[] = {
 	OPTION_TEXT(options.acl[2], "change", "ACL", "set, init: ACL for changing the node's ACLs"),
 	OPTION_FLAG(options.recursive, "recursive", "set: also apply to all descendants",
 		    .letter = 'r'),
+	OPTION_FLAG(options.protect_existing, "protect-existing",
+		    "init: give descendants the ACLs that they lack"),
 	{0},
 };
 
@@ -216,7 +219,12 @@ static void tell_rest(const struct setting *s, bool is_open)
 	if (is_open)
 		say("everybody may still change these names, and so take them back: "
 		    "--change administer leaves that to administrators");
-	if (s->left > 0 && !options.recursive)
+	if (s->left == 0 || options.recursive)
+		return;
+	/* At the root, --recursive would replace the ACLs of every team. */
+	if (is_cell_root(s->c->arguments[1]))
+		say("the nodes in the root keep their ACLs: check them with `chubby doctor`");
+	else
 		say("the %" PRIu64 " node%s in it keep%s the ACLs that %s: --recursive sets those "
 		    "as well, and all below",
 		    s->left, s->left == 1 ? "" : "s", s->left == 1 ? "s" : "",
@@ -297,7 +305,12 @@ static int init(const struct cli *c)
 		    "not a role");
 		return EXIT_USAGE;
 	}
-	return acl_init(c, c->arguments[1], &acl, principal);
+	if (options.protect_existing && is_cell_root(c->arguments[1])) {
+		say("--protect-existing on the root could lock teams out of their nodes: use it "
+		    "on each team's directory");
+		return EXIT_USAGE;
+	}
+	return acl_init(c, c->arguments[1], &acl, principal, options.protect_existing);
 }
 
 /* ---- check ---------------------------------------------------------------------------------- */
@@ -389,6 +402,10 @@ static int acl_main(const struct cli *c)
 		say("--recursive belongs to `chubby acl set`");
 		return EXIT_USAGE;
 	}
+	if (options.protect_existing) {
+		say("--protect-existing belongs to `chubby acl init`");
+		return EXIT_USAGE;
+	}
 	if (c->argument_count > 2 && strcmp(verb, "check") != 0) {
 		say("usage: chubby acl %s PATH", verb);
 		return EXIT_USAGE;
@@ -421,7 +438,7 @@ const struct command command_acl = {
 		"  check PATH [PRINCIPAL]  explain your permissions, or PRINCIPAL's\n"
 		"\n"
 		"An ACL is a file in /ls/CELL/acl that lists one principal (client\n"
-		"identity) per line.\n",
+		"identity) per line. `init` also reports descendants that remain open.\n",
 	.options = option_rows,
 	.least = 2,
 	.most = 3,

@@ -9,7 +9,7 @@ extern const struct command command_ls, command_cat, command_put, command_mkdir,
 
 /* Runs `chubby acl init` (acl_init.c), and returns the exit status. `principal` may be NULL. */
 int acl_init(const struct cli *c, const char *path, const struct chubby_acl *names,
-	     const char *principal);
+	     const char *principal, bool protects_existing);
 
 /* ---- nodes.c -------------------------------------------------------------------------------- */
 

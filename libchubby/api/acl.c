@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "api/acl_listing.h"
+
 static void name_copy(char to[CHUBBY_ACL_NAME_MAX_BYTES + 1], struct bytes from)
 {
 	size_t size = from.size < CHUBBY_ACL_NAME_MAX_BYTES ? from.size : CHUBBY_ACL_NAME_MAX_BYTES;
@@ -120,4 +122,34 @@ enum chubby_code chubby_set_acl(struct chubby_handle *h, const struct chubby_acl
 	if (code == CHUBBY_OK)
 		code = client_call_start_on(h, &ask, form_blocking(&call), ret_error);
 	return code == CHUBBY_OK ? chubby_set_acl_finish(&call, ret_generation, ret_error) : code;
+}
+
+enum chubby_code operator_list_acls(struct chubby_handle *h, struct dir_cursor *at,
+				    acl_listing_callback *each, void *context,
+				    struct chubby_error *ret_error)
+{
+	struct client_request ask = {.request.kind = MESSAGE_READ_DIR, .verb = "list"};
+	struct chubby_call call;
+	enum chubby_code code;
+
+	ask.request.read_dir.after = bytes_of_text(at->after);
+	ask.request.read_dir.limit = WIRE_READ_DIR_LIMIT;
+	code = client_call_start_on(h, &ask, form_blocking(&call), ret_error);
+	if (code != CHUBBY_OK ||
+	    !client_call_finish_begin(&call, MESSAGE_READ_DIR, &code, ret_error))
+		return code;
+	for (uint32_t i = 0; code == CHUBBY_OK && i < call.reply.read_dir.count; i++) {
+		const struct wire_dir_entry *child = &call.reply.read_dir.entries[i];
+		struct chubby_acl acl;
+
+		name_copy(acl.read, child->stat.acl[0]);
+		name_copy(acl.write, child->stat.acl[1]);
+		name_copy(acl.change, child->stat.acl[2]);
+		name_copy(at->after, child->name);
+		each(context, child, &acl);
+	}
+	if (code == CHUBBY_OK)
+		at->is_over = !call.reply.read_dir.more || call.reply.read_dir.count == 0;
+	client_call_finish_end(&call);
+	return code;
 }

@@ -701,11 +701,21 @@ static void look_at_access(const struct diagnosis *p, struct findings *f)
 		status_leads(p->known) && p->known->reply.status.certificate_until_unix_s != 0
 			? doctor_root_access(p->known->o, p->timeout_ns)
 			: ROOT_UNKNOWN;
+	char *open = NULL, *unchecked = NULL;
 
 	if (access == ROOT_OPEN)
 		find(f, VERDICT_NOTE, "access", doctor_root_advice,
 		     "the root directory has no write or change ACL, so every client can create "
 		     "nodes there that are open to all others");
+	if (access != ROOT_UNKNOWN)
+		doctor_open_nodes(p->known->address, p->known->reply.status.cell, p->timeout_ns,
+				  &open, &unchecked);
+	if (open != NULL)
+		find(f, VERDICT_NOTE, "access", doctor_open_nodes_advice, "%s", open);
+	if (unchecked != NULL)
+		find(f, VERDICT_NOTE, "access", doctor_unchecked_nodes_advice, "%s", unchecked);
+	free(open);
+	free(unchecked);
 	end_part(f, "access", access == ROOT_CLOSED ? "the root directory has ACLs" : NULL);
 }
 

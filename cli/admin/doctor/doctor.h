@@ -33,4 +33,10 @@ enum root_access { ROOT_UNKNOWN, ROOT_OPEN, ROOT_CLOSED };
 enum root_access doctor_root_access(struct chubby_operator *o, int64_t timeout_ns);
 extern const char doctor_root_advice[];
 
+/* Describes the open nodes below protected directories, and why some nodes were not checked. Each
+ * result is NULL if there are no such nodes; the caller frees both. */
+void doctor_open_nodes(const char *master, struct bytes cell_name, int64_t timeout_ns,
+		       char **ret_open, char **ret_unchecked);
+extern const char doctor_open_nodes_advice[], doctor_unchecked_nodes_advice[];
+
 #endif

@@ -42,23 +42,35 @@ def check_isolation(world):
     assert world.run("chubby cat --tls shop /ls/berlin/shop/data") == "kept"
     for refused in "cat --tls stranger /ls/berlin/shop/data", "mkdir --tls shop /ls/berlin/other":
         assert world.attempt("chubby " + refused).returncode == 77, refused
+    for team, other, path in (("shop", "billing", "shop/old/data"),
+                              ("shop", "billing", "shop/data"),
+                              ("billing", "shop", "billing/data")):
+        for command in "cat {}", "put {} kept", "lock --timeout 2m {} -- true":
+            words = "chubby " + command.format("--tls {} /ls/berlin/" + path)
+            assert world.attempt(words.format(other)).returncode == 77, (other, words)
+            world.run(words.format(team))
     assert "/ls/berlin/shop" in world.run("chubby quota")
 
 
 @case
 def life():
-    """set up a cell, add a team, replace a machine, and restore the last scheduled backup"""
+    """set up a cell, secure its data, replace a machine, and restore the last scheduled backup"""
     if Path("/proc/self/uid_map").read_text(encoding="ascii").split()[2] == "1":
         raise cases.Skipped("the replicas run as another user, which needs root")
     cells.needs_plain_build("the programs are copied to other machines")
     with machines([f"10.0.0.{i}" for i in (1, 2, 3, 4)]) as world:
         assert "alone\n" in follow(world, "install.md", "Set up a three-replica cell")
         assert findings(world, "access") == ["note"]
+        world.run("chubby mkdir -p /ls/berlin/shop/old\n"
+                  "chubby mkdir /ls/berlin/billing\n"
+                  "chubby put /ls/berlin/shop/old/data kept\n"
+                  "chubby put /ls/berlin/billing/data kept")
         follow(world, "install.md", "Prepare the cell for production")
         await_members(world, [1, 2, 3])
-        assert findings(world, "access") == ["ok"]
+        assert findings(world, "access") == ["note"], "the nodes of shop are still open"
 
         assert "ready\n" in follow(world, "teams.md", "Create the certificate, directory and quota")
+        assert findings(world, "access") == ["ok"]
         world.run("chubby put --tls shop /ls/berlin/shop/data kept\n"
                   "chubby pki issue client stranger --pki ca --out stranger")
         check_isolation(world)

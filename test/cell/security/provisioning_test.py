@@ -56,6 +56,80 @@ def acls():
             assert c.chubby("acl", "init", f"{ROOT}/a", *words, check=False).returncode == 64, words
 
 
+SHOP = f"{ROOT}/shop"
+NAMES = ("--read=shop", "--write=shop", "--change=administer")
+PROTECT = "--protect-existing"
+
+
+def secure(c, *options, status=0, **how):
+    r = c.chubby("acl", "init", "--json", SHOP, *NAMES, *options, check=False, **how)
+    assert r.returncode == status, r
+    return json.loads(r.stdout)
+
+
+def access_notes(c, **how):
+    report = json.loads(c.chubby("doctor", "--json", "--timeout=20s", check=False, **how).stdout)
+    return " ".join(f["finding"] for f in report["findings"]
+                    if (f["about"], f["verdict"]) == ("access", "note"))
+
+
+def names_of(c, path):
+    acl = json.loads(c.chubby("acl", "get", "--json", f"{SHOP}/{path}").stdout)
+    return acl["read"], acl["write"], acl["change"]
+
+
+@case
+def existing_nodes():
+    """open descendants are reported, and protected without replacing an ACL or ending a lock"""
+    with cells.Cell(1, tls=True) as c:
+        c.chubby("mkdir", "-p", f"{SHOP}/partly/deep")
+        for batch in range(10):  # more than one page of a listing
+            c.chubby("multi", *(word for i in range(60)
+                                for word in ("create", f"{SHOP}/f{batch}-{i}", "")))
+        c.chubby("acl", "set", f"{SHOP}/partly", "--write=administer")
+        told = secure(c, EVERYBODY)
+        assert (told["open_below"], told["protected_below"]) == (602, 0), told
+        assert told["open_paths"][0] == f"{SHOP}/f0-0" and len(told["open_paths"]) == 10, told
+        assert PROTECT in c.chubby("acl", "init", SHOP, *NAMES).stderr
+        assert "--recursive" not in c.chubby("acl", "set", ROOT, *NAMES).stderr
+        assert "602 nodes are open" in access_notes(c)
+
+        # The directory's actual ACLs count, and not those of a repeated command.
+        told = json.loads(c.chubby(
+            "lock", "--ephemeral", f"{SHOP}/partly/deep/lock", "--", "sh", "-ec",
+            '"$0" "$@"; "$0" check "$CHUBBY_SEQUENCER" >&2', cells.CHUBBY, "acl", "init", "--json",
+            SHOP, "--read=a", "--write=a", "--change=a", PROTECT).stdout)
+        assert [told[f"{n}_below"] for n in ("protected", "open", "different")] == [603, 0, 1], told
+        assert names_of(c, "f9-9") == ("shop", "shop", "administer")
+        for path in "partly", "partly/deep":
+            assert names_of(c, path) == ("shop", "administer", "administer"), path
+        assert secure(c, PROTECT)["protected_below"] == 0 and access_notes(c) == ""
+        for verb, path in ("init", ROOT), ("set", SHOP):
+            assert c.chubby("acl", verb, path, *NAMES, PROTECT, check=False).returncode == 64
+
+
+@case
+def inaccessible_nodes():
+    """nodes that the caller may not read or change are reported, and the others are protected"""
+    with cells.Cell(1, tls=True) as c:
+        ann = c.path("ann")
+        c.pki("issue", "client", "ann", "--pki", c.tls_of("authority"), "--out", ann)
+        for path in "hidden/child", "fixed/child":
+            c.chubby("mkdir", "-p", f"{SHOP}/{path}")
+        secure(c, EVERYBODY)
+        c.chubby("put", f"{ROOT}/acl/look", EVERYBODY)
+        c.chubby("acl", "set", SHOP, "--change=shop")
+        c.chubby("acl", "set", f"{SHOP}/hidden", "--read=administer")
+        c.chubby("acl", "set", f"{SHOP}/fixed", "--change=administer")
+        assert not secure(c, tls=ann)["checked_all"]
+        assert "not all nodes were checked" in access_notes(c, tls=ann)
+        told = secure(c, PROTECT, tls=ann, status=77)
+        assert told["protected_below"] == 1, told
+        assert told["open_paths"] == [f"{SHOP}/fixed", f"{SHOP}/hidden"], told
+        told = secure(c, PROTECT)
+        assert told["protected_below"] == 3 and told["checked_all"], told
+
+
 def canary_of(authority, days_left):
     key = serialization.load_pem_private_key(pathlib.Path(f"{authority}.key").read_bytes(), None)
     issuer = x509.load_pem_x509_certificate(pathlib.Path(f"{authority}.crt").read_bytes())
