@@ -1,5 +1,6 @@
-/* TLS for the clients of a gateway or the web port. As on the client port, the handshake takes any certificate, which is
- * verified afterwards, and again when it expires or the authorities change. */
+/* TLS for the clients of a gateway or the web port. As on the client port, the handshake takes any
+ * certificate, which is verified afterwards, and again when it expires or the authorities change.
+ * */
 #include "tls/context.h"
 #include "tls/ports.h"
 #include "tls/certificates/verify.h"
@@ -87,6 +88,7 @@ int64_t tls_server_renew(struct tls_server *s)
 {
 	struct credentials *newest = tls_port_credentials(s->ports, TLS_CLIENTS);
 
+	CHECK(newest != NULL);
 	if (newest != s->credentials) {
 		SSL_CTX *context = tls_context_new(newest);
 

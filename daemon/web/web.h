@@ -16,8 +16,8 @@
  * A gateway has the first four.
  *
  * It never touches the replica's state. The loop publishes snapshots, and while the status page is
- * open also a board: a list of locks and sessions. Pages are made of the newest ones. Nothing can be
- * changed here.
+ * open also a board: a list of locks and sessions. Pages are made of the newest ones. Nothing can
+ * be changed here.
  *
  * Plain HTTP has no identities, so it is served only on loopback, unless a flag allows more. With
  * TLS (https.h), everything but the health checks requires the role "look" (viewers.h).

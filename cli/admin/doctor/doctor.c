@@ -447,8 +447,8 @@ static void look_at_web(const struct diagnosis *p, const struct asked *a, struct
 {
 	if (a->reply.status.status_page_open && a->reply.status.certificate_until_unix_s != 0)
 		find(f, VERDICT_NOTE, "status page",
-		     "unless a firewall guards that port, set tls-web = yes, or web-pages = metrics "
-		     "or local, and restart it",
+		     "unless a firewall guards that port, set tls-web = yes, or "
+		     "web-pages = metrics or local, and restart it",
 		     "replica %" PRIu32
 		     " shows all locks and their holders at its web port, also to other machines "
 		     "without a certificate",

@@ -6,8 +6,8 @@
 
 #define BOARD_HOLDS_MAX 50
 
-/* A plaintext web port knows no principals, so it must not reveal a past that the cell would refuse to its
- * readers. Present holders are shown in any case, as on the board. */
+/* A plaintext web port knows no principals, so it must not reveal a past that the cell would refuse
+ * to its readers. Present holders are shown in any case, as on the board. */
 enum board_reveal {
 	BOARD_REVEAL_NONE,
 	BOARD_REVEAL_PUBLIC, /* existing nodes without a read ACL, back to their creation */
