@@ -1,6 +1,5 @@
 /* TLS for the clients of a gateway or the web port. As on the client port, the handshake takes any
- * certificate, which is verified afterwards, and again when it expires or the authorities change.
- * */
+ * certificate, which is verified afterwards, and again when it expires or the CAs change. */
 #include "tls/context.h"
 #include "tls/ports.h"
 #include "tls/certificates/verify.h"
