@@ -146,7 +146,8 @@ static void add_health(const struct web_snapshot *s, struct buffer *b)
 	      "The current epoch, which increases with each new master, like a term in Raft.",
 	      s->epoch);
 	gauge(b, "restore_wait_seconds",
-	      "Time until a [restored cell](backup.md#the-wait-after-a-restore) grants locks, or 0.",
+	      "Time until a [restored cell](backup.md#the-wait-after-a-restore) grants locks, "
+	      "or 0.",
 	      (uint64_t)(s->restore_wait_ms + 999) / 1000);
 	gauge(b, "failures_tolerated",
 	      "How many more replicas can fail without loss of quorum. The master's "
