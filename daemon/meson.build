@@ -6,6 +6,7 @@ subdir('codec')
 subdir('store')
 subdir('engine')
 subdir('standard')
+subdir('principals')
 subdir('tls')
 subdir('net')
 subdir('web')
@@ -62,7 +63,7 @@ chubbyd_exe = executable('chubbyd',
   files('replica/common/state.c', 'replica/common/threads.c', 'replica/resources/resources.c'),
   files('replica/admission.c', 'replica/report/meters.c', 'replica/backup/backup_copy.c', 'replica/backup/backup_directory.c', 'replica/backup/backup_thread.c',
         'replica/backup/backups.c', 'replica/engine_output.c', 'replica/disk.c', 'replica/disk_wait.c', 'replica/posted_events.c',
-        'replica/report/disk_watch.c', 'replica/report/health_log.c',
+        'replica/report/disk_watch.c', 'replica/report/health_log.c', 'replica/report/principals.c',
         'replica/report/metrics.c', 'replica/report/survey.c', 'replica/report/wait_survey.c',
         'replica/report/publish.c', 'replica/reader.c', 'replica/readmission.c', 'replica/reload.c',
         'replica/reclaim.c', 'replica/replica.c', 'replica/discovery.c', 'replica/report/slow.c', 'replica/snapshots.c', 'replica/start.c', 'replica/report/master_changes.c'),

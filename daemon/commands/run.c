@@ -53,6 +53,7 @@ static const char run_text[] =
 	"                         report client certificates that expire within TIME (14d)\n"
 	"  --tls-web yes          use TLS on the web port; pages and metrics then require a\n"
 	"                         client certificate with the role look (no)\n"
+	"  --web-principals yes   list principals on a web port without TLS (no)\n"
 	"  --tls-refuse-in-handshake yes\n"
 	"                         fail the TLS handshake of clients without an accepted\n"
 	"                         certificate, including gRPC health checks (no)\n"

@@ -146,6 +146,7 @@ static const struct setting settings[] = {
 	NUMBER("slow-ms", slow_ms, .live = true),
 	TEXT("wait-alert-directories", wait_alert_directories, .live = true, .list = true,
 	     .check = directories_trouble),
+	FLAG("web-principals", web_principals, .live = true),
 	TIME("client-expiry-warning", client_expiry_warning_s, .live = true, .allows_zero = true),
 	TIME("stop-wait", stop_wait_s, .live = true, .allows_zero = true),
 	FLAG("stop-wait-standbys", stop_wait_standbys, .live = true),

@@ -88,6 +88,7 @@ struct config {
 	int64_t slow_ms; /* changes that take longer are logged; 0: none */
 	/* Client certificates that expire within this time are reported; 0: none are. */
 	int64_t client_expiry_warning_s;
+	bool web_principals;          /* a web port without authentication names them too */
 	char *wait_alert_directories; /* owned; see directory_list.h; NULL: none */
 };
 

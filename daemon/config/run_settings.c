@@ -36,6 +36,7 @@ static const struct option options[] = {
 	{"log-level", required_argument, NULL, 0},
 	{"log-format", required_argument, NULL, 0},
 	{"slow-ms", required_argument, NULL, 0},
+	{"web-principals", required_argument, NULL, 0},
 	{"client-expiry-warning", required_argument, NULL, 0},
 	{"wait-alert-directories", required_argument, NULL, 0},
 	{"stop-wait", required_argument, NULL, 0},

@@ -447,6 +447,9 @@ uint32_t master_gateway_count(const struct master *m);
 uint32_t master_znode_roots(const struct master *m, struct bytes principal,
 			    struct wire_znode_root ret_roots[WIRE_ZNODE_ROOTS_MAX]);
 
+/* Counts the principal's sessions and ZooKeeper sessions that this master has heard from. */
+uint32_t master_sessions_of(const struct master *m, struct bytes principal);
+
 /* Slow changes. All fields but the count are of the slowest one. */
 struct master_slow {
 	uint64_t count;

@@ -188,6 +188,7 @@ static struct net *net_alloc(const struct net_config *config)
 	n->unary = unary_calls_new();
 	n->streams = streams_new();
 	n->probes = probes_new();
+	n->principals = principals_new(clock_wall_unix_ms() / 1000);
 	n->peers = peers_new(config);
 	return n;
 }
@@ -280,6 +281,7 @@ static void net_free(struct net *n)
 	buffer_release(&n->scratch);
 	peers_free(n->peers);
 	tls_ports_free(n->tls);
+	principals_free(n->principals);
 	free(n);
 	grpc_shutdown();
 }

@@ -231,12 +231,8 @@ char *net_certificate_notice(const struct net *n);
 /* Whether the canary.crt of either port is invalid. */
 bool net_issuer_is_broken(const struct net *n);
 
-/* The connected client whose certificate expires first. */
-struct net_expiring_client {
-	int64_t until_unix_s; /* 0: no client is connected over TLS */
-	char principal[264], host[64];
-};
-void net_first_to_expire(const struct net *n, struct net_expiring_client *ret_client);
+/* Returns the table of principals, which lives as long as `n`. */
+struct principals *net_principals(const struct net *n);
 
 /* Describes the gRPC library that is loaded, as in "1.51 (core 29.0.0)". The caller frees it. */
 char *net_grpc_version(void);
@@ -249,7 +245,7 @@ struct net_counters {
 	uint64_t active_connections, active_connections_limit, idle_closed, newcomers_refused;
 	/* The next five are about clients over TLS, and 0 without it. */
 	uint64_t tls_connections; /* that are open now */
-	uint64_t tls_handshakes, tls_failed_handshakes, tls_verifications;
+	uint64_t tls_handshakes, tls_failed_handshakes, tls_verifications, tls_rejected;
 	uint64_t tls_slowed; /* times that a client was over its rate */
 	uint64_t tls_closed; /* connections of clients that had too many, or only reset streams */
 };

@@ -243,7 +243,8 @@ enum error server_open(struct net *n, const struct net_config *config, char **re
 	bool clients_anywhere = beyond_loopback || config->tls != NULL;
 	bool peers_anywhere = beyond_loopback || config->tls_peer != NULL;
 	struct tls_callbacks callbacks = {
-		n, client_opened, client_identified, client_has_room, client_make_room, NULL};
+		n,    client_opened, client_identified, client_has_room, client_make_room,
+		NULL, n->principals};
 	enum error e = connections_open(n, config, ret_trouble);
 
 	if (e != ERROR_OK)
@@ -415,22 +416,12 @@ void server_count_tls(const struct net *n, struct net_counters *counters)
 	counters->tls_handshakes = tls.handshakes;
 	counters->tls_failed_handshakes = tls.failed_handshakes;
 	counters->tls_verifications = tls.verifications;
+	counters->tls_rejected = tls.rejected;
 	counters->tls_slowed = tls.slowed;
 	counters->tls_closed = tls.closed;
 }
 
-void net_first_to_expire(const struct net *n, struct net_expiring_client *ret_client)
+struct principals *net_principals(const struct net *n)
 {
-	struct tls_acceptor *a = n->client_server->tls;
-	struct client_identity *i = a != NULL ? tls_acceptor_first_to_expire(a) : NULL;
-
-	*ret_client = (struct net_expiring_client){0};
-	if (i == NULL)
-		return;
-	ret_client->until_unix_s = i->valid_until_unix_s;
-	snprintf(ret_client->principal, sizeof(ret_client->principal), "%.*s",
-		 (int)i->principal.size, (const char *)i->principal.data);
-	snprintf(ret_client->host, sizeof(ret_client->host), "%.*s", (int)i->host.size,
-		 (const char *)i->host.data);
-	client_identity_unref(i);
+	return n->principals;
 }

@@ -136,7 +136,7 @@ static void sweep(struct tls_acceptor *a, int64_t now_ns)
 			tls_connection_time_out(a, a->connections[timed[i]], now_ns);
 	tls_connections_send_updates(a);
 	tls_ended_connections_forget(a);
-	expiry_sweep(a);
+	tls_connections_census(a);
 	throttles_sweep(a, now_ns);
 	(void)has_room(a); /* updates the count of pending connections */
 }
@@ -307,7 +307,6 @@ void tls_acceptor_free(struct tls_acceptor *a)
 			tls_connection_free(a, a->connections[state]);
 	for (int i = 0; i < 2; i++)
 		tls_ended_connections_forget(a);
-	client_identity_unref(a->first_to_expire);
 	throttles_free(a);
 	while (a->listener_count > 0)
 		close(a->listeners[--a->listener_count]);

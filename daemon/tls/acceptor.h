@@ -4,7 +4,6 @@
  *   acceptor.c    the thread: accepts connections, and says whose turn it is
  *   handshake.c   how a client's handshake begins, fails and ends
  *   identify.c    who the client of a connection is
- *   expiry.c      whose certificate expires first
  *   connection.c  bytes in both directions, and the end
  *   throttle.c    the rate of each client
  *
@@ -13,6 +12,7 @@
 #ifndef CHUBBY_TLS_ACCEPTOR_H
 #define CHUBBY_TLS_ACCEPTOR_H
 
+#include "principals/principals.h"
 #include "support/log_limit.h"
 #include "tls/connection.h"
 
@@ -53,14 +53,13 @@ struct tls_acceptor {
 	struct throttle *delayed; /* that have delayed connections */
 	int64_t throttles_due_ns; /* when one of them may go on; TIME_NEVER: there is none */
 	int64_t sweep_ns;
+	uint32_t sweeps_since_census;
 	struct log_limit refusals;
 	uint8_t received[WINDOW_UPDATES_MAX_BYTES + PIECE_BYTES], decrypted[PIECE_BYTES];
 	struct buffer out; /* what OpenSSL wrote */
 
-	pthread_mutex_t counting; /* guards the next two for other threads */
+	pthread_mutex_t counting; /* guards the counters for other threads */
 	struct tls_counters counters;
-	struct client_identity *first_to_expire; /* owned; NULL: no client is connected */
-	bool has_first_left; /* its connection has ended, or has another identity */
 };
 
 #define COUNT(a, name, by)                                                                         \
@@ -103,13 +102,7 @@ bool tls_connection_identify(struct tls_acceptor *a, struct tls_connection *c);
 void tls_connection_forget(struct tls_acceptor *a, struct tls_connection *c);
 /* Does so for connections that had ended before the last call. */
 void tls_ended_connections_forget(struct tls_acceptor *a);
-
-/* ---- expiry.c ------------------------------------------------------------------------------- */
-
-/* These are called when a connection gets an identity, and before it gives one up. */
-void expiry_add(struct tls_acceptor *a, struct client_identity *i);
-void expiry_remove(struct tls_acceptor *a, const struct client_identity *i);
-/* Finds the next client if the first one has left or expired. */
-void expiry_sweep(struct tls_acceptor *a);
+/* Tells the table of principals which clients are still connected. Called in each sweep. */
+void tls_connections_census(struct tls_acceptor *a);
 
 #endif

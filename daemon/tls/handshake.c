@@ -148,6 +148,8 @@ bool tls_handshake_end(struct tls_acceptor *a, struct tls_connection *c)
 	tls_connection_set_state(a, c, CONNECTION_OPEN);
 	COUNT(a, handshakes, 1);
 	c->identity = i;
-	expiry_add(a, i);
+	if (a->callbacks.principals != NULL)
+		principals_connect(a->callbacks.principals, i->principal, i->host,
+				   i->valid_until_unix_s);
 	return true;
 }

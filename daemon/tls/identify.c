@@ -4,8 +4,12 @@
 #include "base/clock.h"
 #include "tls/certificates/verify.h"
 
+#include <utlist.h>
+
 /* A refused certificate that is not valid yet may be so soon. */
 #define REFUSED_AGAIN_S 10
+/* A census visits every connection, so it skips one sweep for each this many. */
+#define CENSUS_CONNECTIONS_PER_SWEEP 1000
 
 /* A connection that has ended, and whose identity net still knows. */
 struct ended_connection {
@@ -31,6 +35,9 @@ struct client_identity *tls_connection_identity(struct tls_acceptor *a, struct t
 		v.authority = NULL;
 	} else {
 		v.until_unix_s = now_unix_s + REFUSED_AGAIN_S;
+		/* Expiry on an open connection is routine: the client then loads its new files. */
+		if (own != NULL && (c->identity == NULL || c->identity->refusal != NULL))
+			COUNT(a, rejected, 1);
 	}
 	i = client_identity_new(v.principal != NULL ? v.principal : "", c->address, v.refusal,
 				v.until_unix_s);
@@ -55,8 +62,6 @@ bool tls_connection_identify(struct tls_acceptor *a, struct tls_connection *c)
 		return true;
 	c->identity = tls_connection_identity(a, c, SSL_get0_peer_certificate(c->ssl),
 					      SSL_get_peer_cert_chain(c->ssl));
-	expiry_remove(a, before);
-	expiry_add(a, c->identity);
 	a->callbacks.identified(a->callbacks.context, c->number, before, c->identity);
 	client_identity_unref(before);
 	if (c->identity->refusal == NULL || !a->refuses_in_handshake)
@@ -78,7 +83,6 @@ void tls_connection_forget(struct tls_acceptor *a, struct tls_connection *c)
 
 	if (c->identity == NULL)
 		return;
-	expiry_remove(a, c->identity);
 	if (c->identity->refusal != NULL) {
 		forget(a, c->number, c->identity);
 	} else {
@@ -100,4 +104,19 @@ void tls_ended_connections_forget(struct tls_acceptor *a)
 	}
 	a->ended[1] = a->ended[0];
 	a->ended[0] = NULL;
+}
+
+void tls_connections_census(struct tls_acceptor *a)
+{
+	struct principals *t = a->callbacks.principals;
+	const struct tls_connection *c;
+
+	if (t == NULL ||
+	    a->sweeps_since_census++ < a->count[CONNECTION_OPEN] / CENSUS_CONNECTIONS_PER_SWEEP)
+		return;
+	a->sweeps_since_census = 0;
+	DL_FOREACH(a->connections[CONNECTION_OPEN], c)
+		principals_census_add(t, c->identity->principal, c->identity->host,
+				      c->identity->valid_until_unix_s);
+	principals_census_end(t);
 }

@@ -1,10 +1,10 @@
 tls_lib = static_library('tls',
   files('acceptor.c', 'canary.c', 'client.c',
-    'certificates/certificate.c', 'connection.c', 'context.c', 'certificates/credentials.c', 'certificates/expiry.c', 'frames.c', 'handshake.c', 'identify.c', 'identity.c', 'limits.c', 'ports.c',
+    'certificates/certificate.c', 'connection.c', 'context.c', 'certificates/credentials.c', 'frames.c', 'handshake.c', 'identify.c', 'identity.c', 'limits.c', 'ports.c',
     'md5.c',
     'reason.c', 'reload.c', 'self_test.c', 'sha1.c', 'stream.c', 'certificates/subject.c', 'throttle.c', 'certificates/verify.c'),
   grpc_is_old ? files('window_updates.c') : [],
   include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,
   dependencies: [openssl_dep, threads_dep])
 tls_dep = declare_dependency(link_with: tls_lib, include_directories: daemon_inc,
-  dependencies: [support_dep, openssl_dep, threads_dep])
+  dependencies: [principals_dep, support_dep, openssl_dep, threads_dep])

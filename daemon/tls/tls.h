@@ -182,7 +182,8 @@ struct tls_callbacks {
 	bool (*has_room)(void *context, uint32_t pending);
 	/* A connection waits for descriptors. The acceptor asks again in a moment. */
 	void (*make_room)(void *context);
-	const struct loop_load *load; /* of the thread that serves the requests */
+	const struct loop_load *load;  /* of the thread that serves the requests */
+	struct principals *principals; /* records the accepted clients; may be NULL */
 };
 
 /* `ports` must outlive it. With `refuses_in_handshake`, nothing that a refused client sends is
@@ -204,15 +205,12 @@ struct tls_counters {
 	uint64_t connections; /* that are open now */
 	uint64_t handshakes, failed_handshakes;
 	uint64_t verifications; /* of client certificates */
+	uint64_t rejected;      /* client certificates */
 	uint64_t slowed;        /* times that a client was over its rate */
 	uint64_t closed; /* connections of clients that had too many, or mostly reset streams */
 };
 /* Returns the counters. Any thread. */
 void tls_acceptor_counters(struct tls_acceptor *a, struct tls_counters *ret_counters);
-/* Returns the connected client whose accepted certificate expires first, or NULL. A client that has
- * left, or whose certificate has expired, may be returned for another second. The caller gives up
- * the reference. Any thread. */
-struct client_identity *tls_acceptor_first_to_expire(struct tls_acceptor *a);
 
 /* ---- clients of a gateway or the web port --------------------------------------------------- */
 

@@ -11,7 +11,7 @@
 
 #include "base/bytes.h"
 
-#define WEB_LIST_ROWS_MAX 200
+#define WEB_LIST_ROWS_MAX 360
 #define WEB_LABELS_BYTES 208
 
 /* One line of /metrics. Lines of one name follow each other. */

@@ -75,6 +75,28 @@ static bool add_backup(const struct web_snapshot *s, struct buffer *b)
 			json_bool(s->backup_failing));
 }
 
+static bool add_principals(const struct web_principals *p, struct buffer *b)
+{
+	bool fits = json_add(b, "\"principals\":{\"tracked\":%u,\"refused\":%u,\"expiring\":%u,",
+			     p->tracked, p->refused, p->expiring) &&
+		    json_add(b, "\"rows\":[");
+
+	for (uint32_t i = 0; fits && i < p->count; i++) {
+		const struct principal_summary *s = &p->rows[i];
+
+		fits = json_add(b, i > 0 ? ",{" : "{") && add_field(b, "name", s->name) &&
+		       json_add(b, "\"seen\":%" PRId64 ",\"expires\":%" PRId64 ",",
+				s->seen_unix_s * 1000, s->certificate.until_unix_s * 1000) &&
+		       json_add(b, "\"requests\":%" PRIu64 ",\"recent_requests\":%" PRIu64 ",",
+				s->requests, s->recent_requests) &&
+		       json_add(b, "\"sessions\":%u,\"refusals\":%" PRIu64 ",", s->sessions,
+				s->refusals) &&
+		       json_add(b, "\"refused\":%s,\"expiring\":%s}", json_bool(s->is_refused),
+				json_bool(s->is_expiring));
+	}
+	return fits && json_add(b, "]},");
+}
+
 /* Adds the events, the newest first. */
 static bool add_events(const struct web_snapshot *s, struct buffer *b)
 {
@@ -116,7 +138,8 @@ void page_status(const struct web_snapshot *s, const struct trends *trends, stru
 		    json_add(b, "\"usage_bytes\":%" PRIu64 ",\"capacity_bytes\":%" PRIu64 ",",
 			     s->usage_bytes, s->capacity_bytes) &&
 		    add_stall(&s->stall, b) && add_members(s, b) && add_events(s, b) &&
-		    add_certificates(s, b) && add_backup(s, b) && json_add(b, "\"trends\":") &&
+		    add_principals(&s->principals, b) && add_certificates(s, b) &&
+		    add_backup(s, b) && json_add(b, "\"trends\":") &&
 		    trends_add_json(trends, clock_now_ns(), b) && json_add(b, ",\"board\":") &&
 		    buffer_append(b, board.size > 0 ? board : bytes_of_text("null")) &&
 		    json_add(b, "}\n");

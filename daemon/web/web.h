@@ -29,6 +29,7 @@
 #include "base/error.h"
 #include "support/histogram.h"
 #include "base/ids.h"
+#include "principals/principals.h"
 #include "web/metrics.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -69,6 +70,15 @@ struct web_stall {
 	char message[256];
 };
 
+#define WEB_PRINCIPALS_MAX 30
+
+/* As in struct principals_report. There are no rows if this port must not name principals. */
+struct web_principals {
+	uint32_t tracked, refused, expiring, count;
+	uint64_t evictions;
+	struct principal_summary first_connected, rows[WEB_PRINCIPALS_MAX];
+};
+
 struct web_times {
 	struct histogram commit, log_sync, lock_wait, turn;
 };
@@ -104,6 +114,7 @@ struct web_snapshot {
 	uint64_t locks_held, lock_waiters, claims;
 	int64_t restore_wait_ms;        /* until a restored cell grants locks; 0: it does */
 	struct web_metric_list metrics; /* those that only /metrics shows */
+	struct web_principals principals;
 	struct web_times times;
 	uint64_t event_count; /* number of all events; `events` is a ring with the newest ones */
 	struct web_event events[WEB_EVENTS_MAX];

@@ -203,12 +203,38 @@ groups:
       - alert: ChubbyClientCertificateExpires
         # A replica names the client only within its setting `client-expiry-warning`. The window
         # keeps the alert firing while the client reconnects.
-        expr: min by (cell, principal) (min_over_time(chubby_client_certificate_expires_seconds{principal!=""}[15m]))
+        expr: >-
+          min by (cell, principal) (
+            min_over_time(chubby_client_certificate_expires_seconds{principal!=""}[15m])
+            or min_over_time(chubby_principal_expiring_seconds[15m]) < +Inf)
+          or on (cell) max by (cell) (max_over_time(chubby_principals_expiring[15m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "The certificate of client {{ $labels.principal }} of cell {{ $labels.cell }} expires in {{ $value | humanizeDuration }}."
-          action: "Renew it, or the client will lose its locks. `chubby doctor` shows the client's address."
+          summary: "{{ if $labels.principal }}The certificate of client {{ $labels.principal }} of cell {{ $labels.cell }} expires in {{ $value | humanizeDuration }}.{{ else }}Client certificates of cell {{ $labels.cell }} expire soon.{{ end }}"
+          action: "Renew it, or the client will lose its locks. `chubby doctor` lists all such clients and their addresses."
           runbook: docs/alerts.md#chubbyclientcertificateexpires
+
+      - alert: ChubbyClientRefused
+        # The second line covers ports that do not name principals. A single burst of refusals
+        # sets these metrics for 15 minutes, so `for` must be longer.
+        expr: >-
+          max by (cell, principal) (chubby_principal_refused) > 0
+          or on (cell) max by (cell) (chubby_principals_refused) > 0
+        for: 20m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Cell {{ $labels.cell }} keeps refusing the requests of {{ or $labels.principal `a client` }}."
+          action: "Run chubby doctor to see the client, then check its ACLs and its quota."
+          runbook: docs/alerts.md#chubbyclientrefused
+
+      - alert: ChubbyCertificatesRejected
+        expr: sum by (cell) (increase(chubby_tls_certificates_rejected_total[15m])) > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Cell {{ $labels.cell }} keeps rejecting client certificates."
+          action: "Search the replicas' logs for `refused a`, which gives the address and the reason."
+          runbook: docs/alerts.md#chubbycertificatesrejected
 
       - alert: ChubbyIssuerBroken
         expr: max by (job, cell) (chubby_issuer_broken) == 1

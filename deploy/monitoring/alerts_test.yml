@@ -255,6 +255,42 @@ tests:
       - expr: 'count by (alertname, principal) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyClientCertificateExpires",principal="app"}', value: 1}]
+  - name: clients are refused with and without a name, and in one burst
+    interval: 30s
+    input_series:
+      - {series: 'chubby_principal_refused{job="chubby",cell="c",instance="1",principal="app"}', values: '1x200'}
+      - {series: 'chubby_principals_refused{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_principals_refused{job="chubby",cell="d",instance="1"}', values: '1x200'}
+      - {series: 'chubby_principals_refused{job="chubby",cell="e",instance="1"}', values: '1x31 0x169'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell, principal) (count_over_time(ALERTS{alertstate="firing"}[1h]))'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="ChubbyClientRefused",cell="c",principal="app"}', value: 1}
+          - {labels: '{alertname="ChubbyClientRefused",cell="d"}', value: 1}
+  - name: certificates of short jobs expire, with and without a name
+    interval: 30s
+    input_series:
+      - {series: 'chubby_principal_expiring_seconds{job="chubby",cell="c",instance="1",principal="app"}', values: '86400-30x200'}
+      - {series: 'chubby_principal_expiring_seconds{job="chubby",cell="c",instance="1",principal="b"}', values: '+Inf'}
+      - {series: 'chubby_principals_expiring{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_principals_expiring{job="chubby",cell="d",instance="1"}', values: '2x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell, principal) (count_over_time(ALERTS{alertstate="firing"}[1h]))'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="ChubbyClientCertificateExpires",cell="c",principal="app"}', value: 1}
+          - {labels: '{alertname="ChubbyClientCertificateExpires",cell="d"}', value: 1}
+  - name: one cell keeps rejecting certificates, and another did so once
+    interval: 30s
+    input_series:
+      - {series: 'chubby_tls_certificates_rejected_total{job="chubby",cell="c",instance="1"}', values: '0+1x200'}
+      - {series: 'chubby_tls_certificates_rejected_total{job="chubby",cell="d",instance="1"}', values: '0x10 50x190'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell, principal) (count_over_time(ALERTS{alertstate="firing"}[1h]))'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="ChubbyCertificatesRejected",cell="c"}', value: 1}
   - name: one cell has a lasting deadlock, and another has only brief ones
     interval: 30s
     input_series:

@@ -330,6 +330,17 @@ struct wire_znode_root {
 	bool is_open;
 };
 
+#define WIRE_PRINCIPALS_MAX 256
+
+/* See PrincipalStatus. */
+struct wire_principal {
+	struct bytes name, host;
+	int64_t seen_unix_s, until_unix_s;
+	uint64_t requests, recent_requests, refusals;
+	uint32_t sessions;
+	bool is_expiring, is_refused;
+};
+
 /* Describes the connected client of a replica whose certificate expires first. */
 struct wire_expiring_client {
 	struct bytes principal, host;
@@ -976,6 +987,8 @@ struct reply {
 			uint32_t damage_set_aside;
 			uint32_t backup_failures;
 			struct wire_expiring_client expiring_client;
+			const struct wire_principal *principals;
+			uint32_t principal_count, principals_refused, principals_expiring;
 			bool no_backup_schedule;
 			bool status_page_open;   /* to other machines */
 			struct bytes listens_at; /* for other replicas; empty: not told */

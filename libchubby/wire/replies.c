@@ -216,6 +216,20 @@ static const struct field znode_root_rows[] = {
 };
 const struct fields wire_znode_root = FIELDS(znode_root_rows);
 
+static const struct field principal_rows[] = {
+	SHOWN(PrincipalStatus, name, wire_principal, name, WIRE_TEXT_MAX_BYTES),
+	SHOWN(PrincipalStatus, host, wire_principal, host, WIRE_ADDRESS_MAX_BYTES),
+	I64(PrincipalStatus, seen_unix_s, wire_principal, seen_unix_s),
+	I64(PrincipalStatus, certificate_until_unix_s, wire_principal, until_unix_s),
+	U32(PrincipalStatus, sessions, wire_principal, sessions),
+	U64(PrincipalStatus, requests, wire_principal, requests),
+	U64(PrincipalStatus, recent_requests, wire_principal, recent_requests),
+	U64(PrincipalStatus, refusals, wire_principal, refusals),
+	BOOL(PrincipalStatus, is_expiring, wire_principal, is_expiring),
+	BOOL(PrincipalStatus, is_refused, wire_principal, is_refused),
+};
+const struct fields wire_principal = FIELDS(principal_rows);
+
 static const struct field status_rows[] = {
 	TEXT(StatusReply, cell, reply, status.cell, WIRE_NAME_MAX_BYTES),
 	U32(StatusReply, replica_id, reply, status.replica),
@@ -267,6 +281,10 @@ static const struct field status_rows[] = {
 	      WIRE_ADDRESS_MAX_BYTES),
 	I64(StatusReply, expiring_client_until_unix_s, reply, status.expiring_client.until_unix_s),
 	BOOL(StatusReply, expiring_client_is_due, reply, status.expiring_client.is_due),
+	MESSAGES(StatusReply, principals, reply, status.principals, status.principal_count,
+		 &wire_principal, WIRE_PRINCIPALS_MAX),
+	U32(StatusReply, principals_refused, reply, status.principals_refused),
+	U32(StatusReply, principals_expiring, reply, status.principals_expiring),
 };
 
 static const struct field list_locks_rows[] = {

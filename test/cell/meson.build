@@ -194,7 +194,7 @@ cell_tests = [
   ['mixed',            'nightly', 300, 'storm'],
   ['mixed_recipes',    'nightly', 900, '', 'mixed_recipes --release 252e475'],
   ['monitoring',       'cell',    120, ''],
-  ['client_alerts',    'cell',    120, ''],
+  ['client_alerts',    'cell',    240, ''],
   ['moved_cell',       'cell',    400, ''],
   ['moves',            'cell',    180, 'holder'],
   ['multi',            'nightly', 300, 'several'],

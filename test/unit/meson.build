@@ -276,6 +276,7 @@ unit_tests = {
     'heap': [support_dep],
     'limit_report': [support_dep],
     'memory_limit': [memory_limit_dep],
+    'principals': [principals_dep],
     'repeats': [support_dep],
     'spare_time': [support_dep],
   },

@@ -429,6 +429,12 @@ static void look_at_certificate(const struct diagnosis *p, const struct asked *a
 	     left_s < 0 ? "expired" : "expires", text);
 }
 
+static void report_principal(void *findings, const char *about, const char *advice, char *text)
+{
+	find(findings, advice != NULL ? VERDICT_NOTE : VERDICT_OK, about, advice, "%s", text);
+	free(text);
+}
+
 /* This is only a note, because the client may already have its next certificate. */
 static void look_at_clients(const struct diagnosis *p, struct findings *f)
 {
@@ -439,6 +445,7 @@ static void look_at_clients(const struct diagnosis *p, struct findings *f)
 		find(f, is_due ? VERDICT_NOTE : VERDICT_OK, "clients",
 		     is_due ? doctor_clients_advice : NULL, "%s", text);
 	free(text);
+	doctor_principals(p->asked, p->count, report_principal, f);
 	end_part(f, "clients", NULL);
 }
 

@@ -23,6 +23,12 @@ struct asked;
 char *doctor_expiring_client(const struct asked *asked, uint32_t count, bool *ret_is_due);
 extern const char doctor_clients_advice[];
 
+/* Takes a finding, and frees `text`. A finding with advice is a note. */
+typedef void doctor_reporter(void *context, const char *about, const char *advice, char *text);
+/* Reports the refused, expiring and busiest principals. Replicas up to 0.6.0 do not list any. */
+void doctor_principals(const struct asked *asked, uint32_t count, doctor_reporter *report,
+		       void *context);
+
 /* Returns why session files do not work in the directory, or NULL; the caller frees the result. If
  * the disk hangs, a thread keeps using `directory`. */
 char *doctor_session_files_problem(char *directory);

@@ -120,6 +120,14 @@ static enum quota_kind kind_of(const struct lease *l)
 	return l->is_guest ? QUOTA_GUESTS : QUOTA_SESSIONS;
 }
 
+uint32_t master_sessions_of(const struct master *m, struct bytes principal)
+{
+	const struct quota *q;
+
+	HASH_FIND(hh, m->quotas, principal.data, principal.size, q);
+	return q != NULL ? q->used[QUOTA_SESSIONS] + q->used[QUOTA_GUESTS] : 0;
+}
+
 void quota_attach(struct lease *l, struct quota *q)
 {
 	if (l->quota != NULL || q == NULL)

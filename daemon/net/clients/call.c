@@ -187,6 +187,7 @@ static void unary_answer(struct net *n, struct unary *u, const struct reply *r)
 	u->batches++;
 	net_batch(n, u->call, ops, count, &u->answered);
 	n->counters.replies++;
+	client_answered(n, u->client, u->head.kind, r->error);
 	if (message != NULL)
 		grpc_byte_buffer_destroy(message);
 	else

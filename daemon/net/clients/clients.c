@@ -47,6 +47,30 @@ const char *client_refusal(struct net *n, const struct client_identity *i)
 	return i->refusal;
 }
 
+static enum principal_outcome outcome_of(enum message_kind kind, enum error e)
+{
+	/* Tools try these for optional details, and continue if they lack the role. */
+	if (kind == MESSAGE_STATUS || kind == MESSAGE_LIST_LOCKS)
+		return PRINCIPAL_NEUTRAL;
+	if (e == ERROR_PERMISSION_DENIED || e == ERROR_RESOURCE_EXHAUSTED ||
+	    e == ERROR_STORAGE_FULL)
+		return PRINCIPAL_REFUSED;
+	/* These succeed even for a client that is locked out. */
+	if (kind == MESSAGE_FIND_MASTER || kind == MESSAGE_CREATE_SESSION ||
+	    kind == MESSAGE_KEEP_ALIVE || kind == MESSAGE_END_SESSION || kind == MESSAGE_CLOSE ||
+	    kind == MESSAGE_RENEW)
+		return PRINCIPAL_NEUTRAL;
+	return e == ERROR_NOT_MASTER || e == ERROR_UNAVAILABLE ? PRINCIPAL_NEUTRAL
+							       : PRINCIPAL_SERVED;
+}
+
+void client_answered(struct net *n, const struct client_identity *i, enum message_kind kind,
+		     enum error e)
+{
+	if (i != NULL && i->principal.size > 0)
+		principals_count(n->principals, i->principal, outcome_of(kind, e));
+}
+
 /* ---- limits --------------------------------------------------------------------------------- */
 
 void client_report_limit(struct net *n, grpc_call *call, enum limit_kind kind, int64_t max)

@@ -13,6 +13,7 @@
 
 #include "base/table.h"
 #include "net/accept/accept.h"
+#include "principals/principals.h"
 #include "support/limit_report.h"
 #include "tls/tls.h"
 
@@ -54,6 +55,9 @@ bool methods_need_turn(const struct net *n);
 struct client_identity *client_of_call(struct net *n, grpc_call *call, int *ret_number);
 /* Returns why the client is refused, and writes that to the log; NULL: it is served. */
 const char *client_refusal(struct net *n, const struct client_identity *i);
+/* Records an answer in the table of principals. `i` may be NULL. */
+void client_answered(struct net *n, const struct client_identity *i, enum message_kind kind,
+		     enum error e);
 /* Reports that the client of a call has reached a limit: see limit_report(). */
 void client_report_limit(struct net *n, grpc_call *call, enum limit_kind kind, int64_t max);
 

@@ -243,6 +243,7 @@ void envelope_reply(struct net *n, struct call *c, const struct reply *r)
 	uint64_t client_call_id = e->client_call_id;
 
 	CHECK(c->on_stream);
+	client_answered(n, l->stream->client, c->kind, r->error);
 	envelope_end(n, e);
 	n->counters.replies++;
 	lane_send(n, l, client_call_id, r);
@@ -290,6 +291,7 @@ static void lane_refuse_call(struct net *n, struct lane *l, uint64_t client_call
 {
 	const struct reply r = reply_refusing(e, message);
 
+	client_answered(n, l->stream->client, MESSAGE_NONE, e);
 	/* Without a number there is no call to answer, so the lane itself is refused. */
 	if (client_call_id == 0)
 		lane_refuse(n, l, &r);

@@ -70,6 +70,7 @@ struct net {
 	struct streams *streams;
 	struct probes *probes;
 	struct client_usage *usages; /* each is owned by its calls and streams */
+	struct principals *principals;
 	struct connections *connections;
 	struct descriptors *descriptors;
 	struct peers *peers;

@@ -26,7 +26,7 @@ struct readings {
 	struct survey_deadlocks deadlocks;
 	struct wait_totals waits;
 	struct directory_list wait_directories;
-	struct wire_expiring_client client;
+	const struct web_principals *principals;
 	struct quota_reading fullest[QUOTAS_NAMED_MAX]; /* the fullest one comes first */
 	uint32_t quotas_nearly_full;
 	bool is_encrypted;
@@ -222,6 +222,10 @@ static void add_client_limits(const struct readings *v, struct web_metric_list *
 		    (double)v->net.tls_failed_handshakes);
 	web_counter(list, "tls_verifications_total", "Verifications of client certificates.",
 		    (double)v->net.tls_verifications);
+	web_counter(list, "tls_certificates_rejected_total",
+		    "Client certificates that the client port rejected, for example "
+		    "as expired or untrusted.",
+		    (double)v->net.tls_rejected);
 	web_counter(list, "tls_slowed_total",
 		    "Times that a client was [throttled](access.md#connection-limits).",
 		    (double)v->net.tls_slowed);
@@ -309,18 +313,70 @@ static void add_quotas(const struct readings *v, struct web_metric_list *list)
 	}
 }
 
-static void add_expiring_client(const struct wire_expiring_client *c, struct web_metric_list *list)
+static void add_expiring_client(const struct principal_summary *c, struct web_metric_list *list)
 {
-	const int64_t left_s = c->until_unix_s - clock_wall_unix_ms() / 1000;
+	const int64_t left_s = c->certificate.until_unix_s - clock_wall_unix_ms() / 1000;
 	struct web_metric *m =
 		web_gauge(list, "client_certificate_expires_seconds",
 			  "Time until the first certificate of a connected client expires, or "
 			  "+Inf without clients. The `principal` label names the client if the "
 			  "time is below `client-expiry-warning`, and is empty otherwise. "
 			  "Exported only with TLS.",
-			  c->until_unix_s != 0 ? (double)left_s : (double)INFINITY);
+			  c->certificate.until_unix_s != 0 ? (double)left_s : (double)INFINITY);
 
-	web_metric_label(m, "principal", c->is_due ? c->principal : BYTES_NONE);
+	web_metric_label(m, "principal", c->is_expiring ? bytes_of_text(c->name) : BYTES_NONE);
+}
+
+static void name_principal(const struct principal_summary *s, struct web_metric *m)
+{
+	web_metric_label(m, "principal", bytes_of_text(s->name));
+}
+
+static double expiring_seconds(const struct principal_summary *s)
+{
+	const int64_t left_s = s->certificate.until_unix_s - clock_wall_unix_ms() / 1000;
+
+	return s->is_expiring ? (double)left_s : (double)INFINITY;
+}
+
+/* Manual: Principals. */
+static void add_principals(const struct web_principals *p, struct web_metric_list *list)
+{
+	/* Without names, the zeroed first row gives each metric one series with an empty label. */
+	const struct principal_summary *s, *end = p->rows + (p->count > 0 ? p->count : 1);
+
+	web_gauge(list, "principals", "Principals in this replica's table.", p->tracked);
+	web_counter(list, "principals_evicted_total", "Rows evicted from that table.",
+		    (double)p->evictions);
+	web_gauge(list, "principals_refused",
+		  "Principals that are [persistently refused](alerts.md#chubbyclientrefused).",
+		  p->refused);
+	web_gauge(list, "principals_expiring",
+		  "Principals whose certificate expires within `client-expiry-warning`. The "
+		  "master includes those that are no longer connected.",
+		  p->expiring);
+	for (s = p->rows; s < end; s++)
+		name_principal(s, web_gauge(list, "principal_sessions",
+					    "Sessions of the principal; 0 on followers.",
+					    s->sessions));
+	for (s = p->rows; s < end; s++)
+		name_principal(s, web_counter(list, "principal_requests_total",
+					      "Answered requests of the principal.",
+					      (double)s->requests));
+	for (s = p->rows; s < end; s++)
+		name_principal(s, web_counter(list, "principal_refusals_total",
+					      "Requests refused by an ACL, a quota or a limit.",
+					      (double)s->refusals));
+	for (s = p->rows; s < end; s++)
+		name_principal(s, web_gauge(list, "principal_refused",
+					    "1 if the principal is persistently refused.",
+					    s->is_refused));
+	for (s = p->rows; s < end; s++)
+		name_principal(s,
+			       web_gauge(list, "principal_expiring_seconds",
+					 "Time until the principal's certificate expires, or +Inf "
+					 "if it does not count as expiring.",
+					 expiring_seconds(s)));
 }
 
 /* Manual: The replicated log. */
@@ -365,7 +421,8 @@ static void add_all(const struct readings *v, struct web_metric_list *list)
 	add_storage(v, list);
 	add_quotas(v, list);
 	if (v->is_encrypted)
-		add_expiring_client(&v->client, list);
+		add_expiring_client(&v->principals->first_connected, list);
+	add_principals(v->principals, list);
 	add_log(v, list);
 }
 
@@ -406,15 +463,15 @@ static void read_quotas(const struct cell *cell, struct readings *v)
 	}
 }
 
-void replica_metrics(const struct replica *r, struct web_metric_list *list)
+void replica_metrics(const struct replica *r, const struct web_principals *principals,
+		     struct web_metric_list *list)
 {
 	const struct cell *cell = engine_cell(r->engine);
-	struct net_expiring_client client;
 	struct readings v = {
 		.deadlocks = r->survey.deadlocks,
 		.waits = r->wait_survey.totals,
 		.wait_directories = r->wait_survey.directories,
-		.client = replica_expiring_client(r, &client),
+		.principals = principals,
 		.is_encrypted = r->config->tls != NULL,
 		.resources = r->resources.latest,
 		.meters = r->meters,
@@ -452,6 +509,7 @@ void replica_blank_metrics(struct web_metric_list *list)
 {
 	struct meters *none = mem_zalloc(sizeof(*none));
 
-	add_all(&(struct readings){.meters = none}, list);
+	add_all(&(struct readings){.meters = none, .principals = &(struct web_principals){0}},
+		list);
 	free(none);
 }

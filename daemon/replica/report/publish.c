@@ -41,21 +41,6 @@ static int64_t certificate_until_unix_s(const struct replica *r)
 	return clock_wall_unix_ms() / 1000 + time_earlier(clients_s, peers_s);
 }
 
-struct wire_expiring_client replica_expiring_client(const struct replica *r,
-						    struct net_expiring_client *room)
-{
-	const int64_t warning_s = r->config->client_expiry_warning_s;
-
-	net_first_to_expire(r->net, room);
-	return (struct wire_expiring_client){
-		.principal = bytes_of_text(room->principal),
-		.host = bytes_of_text(room->host),
-		.until_unix_s = room->until_unix_s,
-		.is_due = room->until_unix_s != 0 && warning_s != 0 &&
-			  room->until_unix_s - clock_wall_unix_ms() / 1000 < warning_s,
-	};
-}
-
 /* Adds what `chubby doctor` wants to know about the machine. */
 static void add_machine(struct replica *r, struct reply *reply)
 {
@@ -102,11 +87,24 @@ static void add_links(struct replica *r, struct engine_status *status)
 	}
 }
 
+/* Applies the client port's check for ListSessions, which requires the role "look". It reads this
+ * replica's copy of the ACLs, so it does not need a quorum. */
+static bool may_view(void *context, struct bytes principal)
+{
+	const struct master *master = context;
+	const struct request request = {.kind = MESSAGE_LIST_SESSIONS, .principal = principal};
+	char why[WIRE_TEXT_MAX_BYTES];
+	struct reply refusal;
+
+	return master != NULL && !master_refuses(master, &request, &refusal, why);
+}
+
 void replica_status(struct replica *r, struct net_call call, const struct request *request)
 {
 	const struct master *master = engine_master(r->engine);
 	struct wire_znode_root roots[WIRE_ZNODE_ROOTS_MAX];
-	struct net_expiring_client client;
+	struct wire_principal principals[WIRE_PRINCIPALS_MAX];
+	struct principals_report *report = NULL;
 	struct engine_status status;
 
 	engine_status(r->engine, replica_time(), request, &status);
@@ -114,7 +112,11 @@ void replica_status(struct replica *r, struct net_call call, const struct reques
 		status.reply.status.resident_bytes = resident_bytes();
 		add_machine(r, &status.reply);
 		add_links(r, &status);
-		status.reply.status.expiring_client = replica_expiring_client(r, &client);
+		/* Replicas may ask for the status without a role. */
+		report = replica_status_principals(r,
+						   may_view(engine_master(r->engine),
+							    request->principal),
+						   principals, &status.reply);
 		status.reply.status.listens_at = bytes_of_text(replica_listens_at(r));
 		status.reply.status.roots = roots;
 		if (master != NULL)
@@ -123,6 +125,7 @@ void replica_status(struct replica *r, struct net_call call, const struct reques
 									    roots);
 	}
 	net_reply(r->net, call, &status.reply);
+	free(report);
 }
 
 /* ---- notices -------------------------------------------------------------------------------- */
@@ -272,18 +275,6 @@ static void publish_meters(const struct replica *r, const struct store_counters 
 	memcpy(s->events, m->events, sizeof(s->events));
 }
 
-/* Applies the client port's check for ListSessions, which requires the role "look". It reads this
- * replica's copy of the ACLs, so it does not need a quorum. */
-static bool may_view(void *context, struct bytes principal)
-{
-	const struct master *master = context;
-	const struct request request = {.kind = MESSAGE_LIST_SESSIONS, .principal = principal};
-	char why[WIRE_TEXT_MAX_BYTES];
-	struct reply refusal;
-
-	return master != NULL && !master_refuses(master, &request, &refusal, why);
-}
-
 void replica_publish(struct replica *r)
 {
 	const struct paxos *paxos = engine_paxos(r->engine);
@@ -307,6 +298,7 @@ void replica_publish(struct replica *r)
 	};
 
 	look_at_machine(r);
+	principals_tick(net_principals(r->net), clock_wall_unix_ms() / 1000);
 	if (r->web == NULL)
 		return;
 	notice = engine_notice(r->engine);
@@ -336,7 +328,8 @@ void replica_publish(struct replica *r)
 		survey_turn(&r->survey, cell, clock_now_ns());
 	else
 		survey_release(&r->survey);
-	replica_metrics(r, &s.metrics);
+	replica_publish_principals(r, &s.principals);
+	replica_metrics(r, &s.principals, &s.metrics);
 	web_publish(r->web, &s);
 	web_review_roles(r->web, may_view, engine_master(r->engine));
 }

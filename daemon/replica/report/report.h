@@ -3,6 +3,7 @@
  *
  *   publish.c         answers `chubby status`; figures for the web pages; a message for systemd
  *   metrics.c         declares the metrics
+ *   principals.c      reads the table of principals
  *   survey.c          finds deadlocks for the metrics
  *   wait_survey.c     finds the longest waits for the metrics
  *   meters.c          counts of its own work, and the latest events
@@ -70,14 +71,19 @@ struct slow {
 /* Sets what `status` shows of damaged files; NULL: nothing any more. */
 void replica_damage_notice(struct replica *r, const char *notice);
 void replica_status(struct replica *r, struct net_call call, const struct request *request);
-/* The texts of the result are stored in `room`. */
-struct wire_expiring_client replica_expiring_client(const struct replica *r,
-						    struct net_expiring_client *room);
 void replica_publish(struct replica *r);
 /* Goes on with the board, while somebody looks at the page. Called in each turn. */
 void replica_board_turn(struct replica *r, int64_t now_ns);
 /* Reports to systemd how this replica is. Called after each turn. */
 void replica_notify_service(struct replica *r);
+
+/* ---- principals.c */
+void replica_publish_principals(const struct replica *r, struct web_principals *ret_principals);
+/* Adds them to a status reply, which then points into `rows` and into the result. The caller frees
+ * the result. */
+struct principals_report *replica_status_principals(const struct replica *r, bool may_look,
+						    struct wire_principal rows[WIRE_PRINCIPALS_MAX],
+						    struct reply *reply);
 
 /* ---- health_log.c: twice a second */
 void replica_log_health(struct replica *r);

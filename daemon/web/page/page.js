@@ -281,6 +281,28 @@ function showGateways({board, znodes}) {
 		labelled("principal", g.principal), labelled("since", clock(g.since))));
 }
 
+/* ---- principals ---------------------------------------------------------------------------- */
+
+function principalRow(p) {
+	return make("tr", null, {}, make("td", null, {}, make("bdi", p.name)),
+		labelled("sessions", number(p.sessions)), labelled("recent requests", number(p.recent_requests)),
+		labelled("refusals", number(p.refusals) + (p.refused ? " (persistent)" : ""), p.refused ? "bad-text" : ""),
+		labelled("expires", p.expires ? clock(p.expires) + (p.expiring ? " (soon)" : "") : "", p.expiring ? "warn-text" : ""),
+		labelled("last seen", clock(p.seen)));
+}
+
+function showPrincipals({principals: p}) {
+	at("principals").hidden = !p?.tracked;
+	if (!p)
+		return;
+	say("principals-note", `${number(p.tracked)} seen, ${number(p.refused)} persistently refused, `
+		+ `${number(p.expiring)} with an expiring certificate. ` + (p.rows.length === 0
+		? "This port does not name them; run chubby doctor." : "Only the master sees all requests and sessions."));
+	at("principals-note").className = p.refused + p.expiring > 0 ? "warn-text" : "faint";
+	at("principals-table").hidden = p.rows.length === 0;
+	show("principal-rows", p.rows, (rows) => rows.map(principalRow));
+}
+
 /* ---- all of it ----------------------------------------------------------------------------- */
 
 const EVENTS_AT_FIRST = 8;
@@ -290,6 +312,7 @@ function showOverview(s) {
 	show("replicas", s.replicas.map((r) => [r, r.id === s.replica, s.master]), (rows) => rows.map(replicaRow));
 	showTrends(s);
 	showUpkeep(s);
+	showPrincipals(s);
 	showGateways(s);
 	showRows("events", s.events, (e) => make("li", null, {},
 		make("time", clock(e.at), {datetime: new Date(e.at).toISOString()}), make("span", e.text)), EVENTS_AT_FIRST);

@@ -9,6 +9,7 @@ import time
 from lib import cases, clock_shim, raw
 from lib import cell as cells
 from lib.cases import case
+from lib.doctor import doctor, found
 from web_scene import Client
 
 DAY_S = 86400
@@ -71,6 +72,70 @@ def threshold() -> None:
         assert finding["verdict"] == "ok" and APP in finding["finding"], finding
         holder.terminate()
         holder.communicate()
+
+
+def notes(c: cells.Cell, about: str, verdict: str = "note") -> str:
+    return "\n".join(f["finding"] for f in found(doctor(c)[2], about, verdict))
+
+
+@case
+def short_jobs() -> None:
+    """all expiring jobs are reported after they have disconnected, each until it is renewed"""
+    def expiring() -> set[str]:
+        return {name for name, left_s in series(c, "principal_expiring_seconds").items()
+                if left_s <= DAY_S}
+
+    with cells.Cell(1, ["--web-principals", "yes"], tls=True) as c:
+        other = "spiffe://local/client/b"
+        for name in "app", "b":
+            c.chubby("ls", "/ls/local", tls=c.certificate(name, "client", name, "--days", "1"))
+        cells.wait_for("both, disconnected", lambda: expiring() == {APP, other} and
+                       "" in series(c, "client_certificate_expires_seconds"))
+        assert APP in notes(c, "expiry") and other in notes(c, "expiry")
+        holder = c.hold_lock("/ls/local/job", CHUBBY_TLS=c.certificate("new", "client", "app"))
+        cells.wait_for("the renewal", lambda: expiring() == {other})
+        cells.wait_for("the session", lambda: series(c, "principal_sessions")[APP] == 1)
+        assert APP not in notes(c, "expiry") and APP in notes(c, "requests", "ok")
+        holder.terminate()
+        holder.communicate()
+
+
+@case
+def locked_out() -> None:
+    """a locked-out client is named to operators, but not to replicas or on a plaintext port"""
+    with cells.Cell(1, tls=True) as c:
+        app = c.certificate("app", "client", "app")
+        c.chubby("acl", "init", "/ls/local/shop", APP + "-typo", "--read", "shop",
+                 "--write", "shop", "--change", "administer")
+        for _ in range(12):
+            assert c.chubby("cat", "/ls/local/none", tls=app, check=False).returncode == 2
+        for i in range(15):
+            assert c.chubby("lock", "/ls/local/shop/job", "--", "true", tls=app,
+                            check=False).returncode == 77
+            assert i > 0 or not notes(c, "refusals")
+        assert APP in notes(c, "refusals")
+        cells.wait_for("the count", lambda: series(c, "principals_refused") == {"": 1})
+        assert APP not in c.page(1, "/metrics")
+        assert json.loads(c.page(1, "/status.json"))["principals"]["rows"] == []
+        said = c.chubby("doctor", "--json", tls=c.tls_of("1/client-port"), check=False).stdout
+        abouts = {f["about"] for f in json.loads(said)["findings"]}
+        assert "clients" in abouts and not abouts & {"refusals", "requests"}, said
+        c.chubby("put", "/ls/local/acl/shop", APP)
+        for _ in range(11):
+            c.chubby("lock", "/ls/local/shop/job", "--", "true", tls=app)
+        assert not notes(c, "refusals")
+
+
+@case
+def rejected() -> None:
+    """a rejected certificate is counted, and gets no row"""
+    with cells.Cell(1, ["--web-principals", "yes"], tls=True) as c:
+        with clock_shim.environment(clock_shim.shim(WALL_S=int(time.time()) - 2 * DAY_S)):
+            old = c.certificate("app", "client", "app", "--days", "1")
+        assert series(c, "tls_certificates_rejected_total") == {"": 0}
+        assert c.chubby("ls", "/ls/local", tls=old, check=False).returncode != 0
+        cells.wait_for("the count", lambda: series(c, "tls_certificates_rejected_total")[""] > 0)
+        assert APP not in c.page(1, "/metrics")
 
 
 def expire_holders(options: list[str], cause: str) -> None:

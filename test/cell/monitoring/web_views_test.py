@@ -194,3 +194,14 @@ def restore_wait_has_a_banner() -> None:
         c.restore(c.path("backup"), "6h")
         with Browser(c, 1) as page:
             page.wait_text("#verdict.bad", "was restored, and grants no locks")
+
+
+@case
+def principals_are_listed() -> None:
+    """the overview lists an expiring principal if the operator has opted in"""
+    cases.needs("chromium")
+    with cells.Cell(1, ["--web-principals", "yes"], tls=True) as c:
+        c.chubby("ls", "/ls/local", tls=c.certificate("app", "client", "app", "--days", "1"))
+        with Browser(c, 1) as page:
+            page.wait_text("#principal-rows", "spiffe://local/client/app")
+            page.wait_text("#principals-note.warn-text", "1 with an expiring certificate")

@@ -119,6 +119,7 @@ static void assert_same(const struct fields *t, const void *a, const void *b)
 	X(wire_replies[MESSAGE_PRUNE], PruneReply)                                                 \
 	X(wire_requests[MESSAGE_REPORT_DEATH], ReportDeathRequest)                                 \
 	X(wire_replies[MESSAGE_REPORT_DEATH], ReportDeathReply)                                    \
+	X(wire_principal, PrincipalStatus)                                                         \
 	X(wire_znode_root, ZnodeRoot)                                                              \
 	X(wire_unused_node, UnusedNode)                                                            \
 	X(wire_replies[MESSAGE_REVOKE_LOCK], RevokeLockReply)                                      \
