@@ -56,8 +56,10 @@ struct principal_summary {
 };
 
 struct principals_query {
-	int64_t warning_s;        /* a certificate with less time left is expiring */
-	bool counts_disconnected; /* also if its client is not connected */
+	int64_t warning_s; /* a certificate with less time left is expiring */
+	/* Only the master reports refused principals and disconnected clients. Another replica may
+	 * never see the requests that follow a repair, or a renewed certificate. */
+	bool is_master;
 	uint32_t refused_max, expiring_max, busiest_max;
 };
 

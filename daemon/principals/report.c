@@ -43,7 +43,7 @@ static bool is_expiring(const struct principal_row *r, const struct principals_q
 	if (r->connected.until_unix_s != 0)
 		return true;
 	/* Short-lived certificates rotate between two runs of a job, unseen by the replica. */
-	return q->counts_disconnected &&
+	return q->is_master &&
 	       (q->warning_s >= SHORT_WARNING_S || until_unix_s - r->seen_unix_s < q->warning_s);
 }
 
@@ -57,7 +57,7 @@ static struct principal_summary summary_of(const struct principal_row *r,
 		.refusals = r->refusals,
 		.recent_requests = (uint64_t)principal_recent_requests(r, now_unix_s),
 		.is_expiring = is_expiring(r, q, now_unix_s),
-		.is_refused = principal_is_refused(r, now_unix_s),
+		.is_refused = q->is_master && principal_is_refused(r, now_unix_s),
 	};
 
 	memcpy(s.name, r->name, sizeof(s.name));
@@ -88,7 +88,7 @@ struct principals_report *principals_report(struct principals *t, const struct p
 			const struct principal_row *r = &t->rows[set][i];
 
 			out->tracked++;
-			if (principal_is_refused(r, t->now_unix_s)) {
+			if (q->is_master && principal_is_refused(r, t->now_unix_s)) {
 				out->refused++;
 				ranking_offer(&refused, r, (int64_t)r->refusals);
 			}

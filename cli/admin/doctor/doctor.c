@@ -704,9 +704,10 @@ static void look_at_restore(const struct diagnosis *p, struct findings *f)
  * fault. */
 static void look_at_access(const struct diagnosis *p, struct findings *f)
 {
+	bool is_administrator = false;
 	const enum root_access access =
 		status_leads(p->known) && p->known->reply.status.certificate_until_unix_s != 0
-			? doctor_root_access(p->known->o, p->timeout_ns)
+			? doctor_root_access(p->known->o, p->timeout_ns, &is_administrator)
 			: ROOT_UNKNOWN;
 	char *open = NULL, *unchecked = NULL;
 
@@ -714,9 +715,14 @@ static void look_at_access(const struct diagnosis *p, struct findings *f)
 		find(f, VERDICT_NOTE, "access", doctor_root_advice,
 		     "the root directory has no write or change ACL, so every client can create "
 		     "nodes there that are open to all others");
-	if (access != ROOT_UNKNOWN)
+	/* Anybody else would be refused at each private directory, which raises an alert. */
+	if (is_administrator)
 		doctor_open_nodes(p->known->address, p->known->reply.status.cell, p->timeout_ns,
 				  &open, &unchecked);
+	else if (access != ROOT_UNKNOWN)
+		find(f, VERDICT_NOTE, "access", "run `chubby doctor` as an administrator",
+		     "not all nodes were checked for missing ACLs: that requires the role "
+		     "administer");
 	if (open != NULL)
 		find(f, VERDICT_NOTE, "access", doctor_open_nodes_advice, "%s", open);
 	if (unchecked != NULL)

@@ -36,7 +36,8 @@ extern const char doctor_session_files_advice[];
 
 enum root_access { ROOT_UNKNOWN, ROOT_OPEN, ROOT_CLOSED };
 /* Asks the master whether every client may write the root directory, or change its ACLs. */
-enum root_access doctor_root_access(struct chubby_operator *o, int64_t timeout_ns);
+enum root_access doctor_root_access(struct chubby_operator *o, int64_t timeout_ns,
+				    bool *ret_is_administrator);
 extern const char doctor_root_advice[];
 
 /* Describes the open nodes below protected directories, and why some nodes were not checked. Each

@@ -13,7 +13,7 @@
 
 const char doctor_open_nodes_advice[] =
 	"run `chubby acl init` with --protect-existing on each team's directory, and `chubby acl "
-	"set` on files in the root: see docs/teams.md";
+	"set` on what remains open: see docs/teams.md";
 const char doctor_unchecked_nodes_advice[] =
 	"as an administrator, repeat each team's `chubby acl init`, which checks its whole "
 	"directory: see docs/teams.md";

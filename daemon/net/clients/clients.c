@@ -60,6 +60,10 @@ static enum principal_outcome outcome_of(enum message_kind kind, enum error e)
 	    kind == MESSAGE_KEEP_ALIVE || kind == MESSAGE_END_SESSION || kind == MESSAGE_CLOSE ||
 	    kind == MESSAGE_RENEW)
 		return PRINCIPAL_NEUTRAL;
+	/* A read uses the permission of its Open, which has already counted. */
+	if (kind == MESSAGE_GET_CONTENTS_AND_STAT || kind == MESSAGE_GET_STAT ||
+	    kind == MESSAGE_READ_DIR)
+		return PRINCIPAL_NEUTRAL;
 	return e == ERROR_NOT_MASTER || e == ERROR_UNAVAILABLE ? PRINCIPAL_NEUTRAL
 							       : PRINCIPAL_SERVED;
 }

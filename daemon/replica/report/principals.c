@@ -11,8 +11,7 @@ static struct principals_report *report_of(const struct replica *r, struct princ
 	struct principals_report *report;
 
 	q.warning_s = r->config->client_expiry_warning_s;
-	/* Every job reaches the master, but a follower may never see its renewed certificate. */
-	q.counts_disconnected = master != NULL && master_serving(master);
+	q.is_master = master != NULL && master_serving(master);
 	report = principals_report(net_principals(r->net), &q);
 	for (uint32_t i = 0; master != NULL && i < report->count; i++)
 		report->rows[i].sessions = master_sessions_of(master,
