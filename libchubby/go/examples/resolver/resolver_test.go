@@ -2,8 +2,11 @@ package resolver_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"maps"
 	"net"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -11,7 +14,7 @@ import (
 	"chubby.invalid/chubby.git/libchubby/go/chubbytest"
 	"chubby.invalid/chubby.git/libchubby/go/examples/resolver"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
@@ -24,10 +27,11 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func serve(t *testing.T, client *chubby.Client) (string, *chubby.Registration) {
+func serve(t *testing.T, client *chubby.Client,
+	certificate *tls.Certificate) (string, *chubby.Registration) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
-	server := grpc.NewServer()
+	server := grpc.NewServer(grpc.Creds(credentials.NewServerTLSFromCert(certificate)))
 	grpc_health_v1.RegisterHealthServer(server, health.NewServer())
 	go server.Serve(listener)
 	t.Cleanup(server.Stop)
@@ -43,10 +47,13 @@ func TestCallsFollowTheMembers(t *testing.T) {
 	cell := chubbytest.Start(t, chubbytest.Options{})
 	cell.Config.ConnectTimeout = time.Minute
 	servers := cell.Client(t)
+	sample, roots := httptest.NewTLSServer(nil), x509.NewCertPool()
+	sample.Close() // Only its certificate for 127.0.0.1 is needed.
+	roots.AddCert(sample.Certificate())
 	conn, err := grpc.NewClient("chubby:///ls/local/web",
 		grpc.WithResolvers(resolver.Builder{Client: cell.Client(t)}),
 		grpc.WithDefaultServiceConfig(`{"loadBalancingPolicy": "round_robin"}`),
-		grpc.WithTransportCredentials(insecure.NewCredentials()))
+		grpc.WithTransportCredentials(credentials.NewClientTLSFromCert(roots, "")))
 	check(t, err)
 	defer conn.Close()
 	awaitServers := func(want map[string]bool) {
@@ -61,9 +68,9 @@ func TestCallsFollowTheMembers(t *testing.T) {
 			}
 		}
 	}
-	first, registration := serve(t, servers)
+	first, registration := serve(t, servers, &sample.TLS.Certificates[0])
 	awaitServers(map[string]bool{first: true})
-	second, _ := serve(t, servers)
+	second, _ := serve(t, servers, &sample.TLS.Certificates[0])
 	awaitServers(map[string]bool{first: true, second: true})
 	check(t, registration.Close(ctx))
 	awaitServers(map[string]bool{second: true})
