@@ -136,6 +136,12 @@ struct holding {
 	bool command_ended;
 	int asked_to_end; /* the signal for that, to the command or to this process; 0: none came */
 	struct leftovers leftovers;
+
+	/* Runs before each wait for the command, must not block, and returns when it is due again.
+	 * If it is not NULL, `forward` defers, and this function calls forward_release(). */
+	int64_t (*step)(struct holding *h);
+	pid_t check_pid;  /* a child beside the command; becomes 0 when it has ended */
+	int check_status; /* of waitpid(); set then */
 };
 
 /* Waits until there is a signal or news, at most until `until_ns`. */

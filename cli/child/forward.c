@@ -84,6 +84,7 @@ void forward_add(struct forward *f, const struct signalfd_siginfo *info)
 	int64_t now_ns = clock_now_ns(), unrelated_ns = now_ns - UNRELATED_AFTER_NS;
 
 	CHECK(f->count < FORWARD_MAX);
+	f->is_terminating |= signal_ends_server((int)info->ssi_signo);
 	drop_undone(f, (int)info->ssi_signo);
 	f->waiting[f->count++] = (struct forwarded){
 		.info = *info,
@@ -194,14 +195,40 @@ static void pass_on(struct forward *f, const struct signalfd_siginfo *info, bool
 	}
 }
 
+void forward_release(struct forward *f)
+{
+	if (f->defers && f->deferred.ssi_signo != 0)
+		pass_on(f, &f->deferred, f->group_got_deferred);
+	f->defers = false;
+}
+
+static void pass_on_or_defer(struct forward *f, const struct signalfd_siginfo *info,
+			     bool group_got_it)
+{
+	if (f->defers && signal_ends_server((int)info->ssi_signo)) {
+		if (f->deferred.ssi_signo == 0) {
+			f->is_terminating = true;
+			f->deferred = *info;
+			f->group_got_deferred = group_got_it;
+			return;
+		}
+		/* Many servers abort their open requests if they get the same signal twice. */
+		if (f->deferred.ssi_signo == info->ssi_signo)
+			f->deferred.ssi_signo = 0;
+		forward_release(f);
+	}
+	pass_on(f, info, group_got_it);
+}
+
 void forward_now(struct forward *f, const struct signalfd_siginfo *info)
 {
-	pass_on(f, info, false);
+	pass_on_or_defer(f, info, false);
 }
 
 void forward_command_ended(struct forward *f)
 {
 	f->command_ended = true;
+	forward_release(f);
 	if (f->passed_on != 0)
 		signal_leftovers(f, f->passed_on, f->passed_on_to_all);
 }
@@ -209,7 +236,7 @@ void forward_command_ended(struct forward *f)
 void forward_run(struct forward *f)
 {
 	while (f->count > 0 && forward_due_ns(f) <= clock_now_ns()) {
-		pass_on(f, &f->waiting[0].info, group_was_signalled(f, &f->waiting[0]));
+		pass_on_or_defer(f, &f->waiting[0].info, group_was_signalled(f, &f->waiting[0]));
 		f->count--;
 		memmove(&f->waiting[0], &f->waiting[1], f->count * sizeof(f->waiting[0]));
 	}

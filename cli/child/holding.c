@@ -53,8 +53,13 @@ static void reap(struct holding *h)
 	pid_t pid;
 
 	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED | WCONTINUED)) > 0) {
-		if (WIFEXITED(status) || WIFSIGNALED(status))
+		if (WIFEXITED(status) || WIFSIGNALED(status)) {
 			forward_reaped(&h->forward, pid);
+			if (pid == h->check_pid) {
+				h->check_pid = 0;
+				h->check_status = status;
+			}
+		}
 		/* The numbers of processes are used again. */
 		if (pid != h->command.pid || h->command_ended)
 			continue;
@@ -239,9 +244,9 @@ static bool leftovers_keep_lock(struct holding *h)
 
 static void hold(struct holding *h)
 {
-	bool over = false;
+	for (;;) {
+		int64_t due_ns;
 
-	while (!over) {
 		signals_pass_on(h);
 		/* Nothing was lost by a jeopardy that is over, or that came while we waited for the
 		 * lock. But a command that has ended meanwhile may have run without the lock. */
@@ -251,13 +256,13 @@ static void hold(struct holding *h)
 			forward_end(&h->forward);
 		if (h->lost)
 			stop_continue(&h->stop, h->forward.witness.pid, h->command_ended);
-		over = h->command_ended && (h->lost ? h->stop.over : !leftovers_keep_lock(h));
-		if (!over)
-			holding_wait(h,
-				     time_earlier(forward_due_ns(&h->forward),
-						  h->lost ? h->stop.next_ns
-							  : time_earlier(lease_end_ns(h),
-									 h->leftovers.say_at_ns)));
+		if (h->command_ended && (h->lost ? h->stop.over : !leftovers_keep_lock(h)))
+			break;
+		due_ns = h->lost ? h->stop.next_ns
+				 : time_earlier(lease_end_ns(h), h->leftovers.say_at_ns);
+		if (h->step != NULL)
+			due_ns = time_earlier(due_ns, h->step(h));
+		holding_wait(h, time_earlier(due_ns, forward_due_ns(&h->forward)));
 	}
 	forward_end(&h->forward);
 }
@@ -285,6 +290,7 @@ int hold_for_command(struct holding *h, char *const command[], int input)
 	if (status != 0)
 		return status;
 	forward_begin(&h->forward, &h->command, command, &h->signals);
+	h->forward.defers = h->step != NULL;
 	if (h->forward.early_stop != 0)
 		h->asked_to_end = h->forward.early_stop;
 	run_begin(&h->command);

@@ -42,6 +42,8 @@ enum signal_effect signal_effect(int number);
 /* Tells whether people, terminals and service managers use this signal to ask programs to end.
  * Others that would end a program have a meaning of their own in programs that handle them. */
 bool signal_asks_to_end(int number);
+/* Does the same without SIGHUP, which asks many servers to reload. */
+bool signal_ends_server(int number);
 /* Lets the signal do to this process what it does by default: end it, without a core file, or stop
  * it until it is continued. Returns if the kernel does not allow that (process 1). */
 void signal_act_by_default(int number);
@@ -213,6 +215,12 @@ struct forward {
 	uint32_t count;
 	int64_t quiet_at_ns;  /* when there was no signal to take */
 	int64_t last_stop_ns; /* when the last signal came that stopped the whole group */
+
+	/* The first SIGTERM, SIGINT or SIGQUIT waits for forward_release(), or for a second one. */
+	bool defers;
+	bool is_terminating;              /* one of these signals has arrived */
+	struct signalfd_siginfo deferred; /* its number is 0 if none waits */
+	bool group_got_deferred;
 };
 
 /* Begins for a command that does not run yet. Until forward_end() there is a witness. */
@@ -224,6 +232,8 @@ int forward_next(struct forward *f, const struct signals *s, struct signalfd_sig
 void forward_add(struct forward *f, const struct signalfd_siginfo *info);
 /* Passes a signal on without the queue, whichever processes got it too. */
 void forward_now(struct forward *f, const struct signalfd_siginfo *info);
+/* Passes on the deferred signal, if there is one, and stops deferring. */
+void forward_release(struct forward *f);
 /* Passes on the signals that are due. */
 void forward_run(struct forward *f);
 /* Returns when the next one is due; TIME_NEVER if none is. */

@@ -1,5 +1,5 @@
 /* Publishes a member as an ephemeral file, and again whenever that file is gone. */
-#include "discovery/service.h"
+#include "discovery/registration.h"
 
 #include <signal.h>
 #include <string.h>
@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/utf8.h"
+#include "discovery/service.h"
 #include "support/error_report.h"
 
 struct chubby_registration {
@@ -241,6 +242,11 @@ enum chubby_code chubby_registration_publish(struct chubby_registration *r, int6
 		service_disconnect(&r->service);
 	}
 	return attempt_end(&a, code, ret_error);
+}
+
+void registration_cancel(struct chubby_registration *r)
+{
+	recipe_cancel(&r->service.recipe);
 }
 
 void chubby_registration_free(struct chubby_registration *r)

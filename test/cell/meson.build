@@ -219,6 +219,7 @@ cell_tests = [
   ['refusal',          'cell',    240, 'clock_shim worker'],
   ['reload',           'cell',    120, ''],
   ['resize',           'nightly', 400, ''],
+  ['register',         'cell',    300, ''],
   ['retries',          'cell',   1200, ''],
   ['rollback',         'cell',    400, 'cacher clock_shim'],
   ['scale',            'nightly', 300, 'bench_fill'],

@@ -15,6 +15,7 @@ int main(int argc, char **argv)
 
 	if (argc != 3)
 		return 64;
+	/* A server registers only after it has begun to accept connections. */
 	code = chubby_registration_new(NULL, argv[1], NULL, argv[2], &registration, &error);
 	if (code == CHUBBY_OK)
 		code = chubby_registration_publish(registration, -1, &error);
@@ -30,5 +31,6 @@ int main(int argc, char **argv)
 	fprintf(stderr, "discovery: %s\n", error.message);
 	chubby_members_free(members);
 	chubby_registration_free(registration);
+	/* It now keeps serving until its clients have the new list, and then stops. */
 	return 1;
 }

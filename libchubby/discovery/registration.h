@@ -1,0 +1,10 @@
+/* What the command-line tool needs of a registration, in addition to the public functions. */
+#ifndef CHUBBY_DISCOVERY_REGISTRATION_H
+#define CHUBBY_DISCOVERY_REGISTRATION_H
+
+struct chubby_registration;
+
+/* Ends a chubby_registration_publish() on another thread. The object can then only be freed. */
+void registration_cancel(struct chubby_registration *r);
+
+#endif
