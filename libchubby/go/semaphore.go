@@ -42,7 +42,8 @@ func (c *Client) Semaphore(path string, slots int) *Semaphore {
 }
 
 // Acquire waits for a slot in the order of arrival, as [Client.Lock] waits for a lock. It accepts
-// the options [Owner] and [LockDelay].
+// the options [Owner] and [LockDelay]. With more than 32 waiting goroutines, one that is within
+// 250 ms of its deadline may be overtaken.
 func (m *Semaphore) Acquire(ctx context.Context, opts ...Option) (*Slot, error) {
 	return m.acquire(ctx, false, opts)
 }
@@ -69,12 +70,10 @@ func (m *Semaphore) acquire(ctx context.Context, try bool, opts []Option) (*Slot
 	arrived := time.Now()
 	l, err := m.client.observe(ctx, m.path, func() (*Lock, error) {
 		if !try {
-			select {
-			case m.inLine <- struct{}{}:
-				defer func() { <-m.inLine }()
-			case <-ctx.Done():
-				return nil, about("acquire", m.path, ended(ctx))
+			if err := m.joinLine(ctx, o); err != nil {
+				return nil, about("acquire", m.path, err)
 			}
+			defer func() { <-m.inLine }()
 		}
 		l, err := perform(ctx, m.client, m.path, false, func(s *session) (*Lock, error) {
 			return (&entrant{Semaphore: m, session: s, options: o, arrived: arrived}).enter(ctx)
@@ -85,6 +84,29 @@ func (m *Semaphore) acquire(ctx context.Context, try bool, opts []Option) (*Slot
 		return nil, err
 	}
 	return &Slot{l, slotOf(l.path[len(m.path)+1:])}, nil
+}
+
+// joinLine waits in the client until there is room in the master's line. Under overload, each
+// waiter would get there too late to take a slot, so one that is about to time out yields once.
+func (m *Semaphore) joinLine(ctx context.Context, o options) error {
+	select {
+	case m.inLine <- struct{}{}:
+		return nil
+	default:
+		o.queued.Store(true)
+	}
+	deadline, mayYield := ctx.Deadline()
+	for margin := min(time.Until(deadline)/4, time.Second/4); ; mayYield = false {
+		select {
+		case m.inLine <- struct{}{}:
+		case <-ctx.Done():
+			return ended(ctx)
+		}
+		if !mayYield || time.Until(deadline) > margin {
+			return nil
+		}
+		<-m.inLine
+	}
 }
 
 // An entrant is one attempt to get a slot, within one session. It follows the steps in
