@@ -53,7 +53,7 @@ type Config struct {
 
 	// Observer is told when a wait or a hold of a lock, a semaphore or an election ends. It gets
 	// the values of the caller's context. It may run on several goroutines at once, should return
-	// quickly, and must not call [Client.Close].
+	// quickly, and must not call [Client.Close]. A panic in it is logged and ignored.
 	Observer func(ctx context.Context, event LockEvent)
 }
 

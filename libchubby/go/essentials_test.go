@@ -53,6 +53,7 @@ func TestObserverAndValues(t *testing.T) {
 	events := make(chan string, 10)
 	cell.Config.Observer = func(ctx context.Context, e chubby.LockEvent) {
 		events <- fmt.Sprint(e.Kind, " ", e.Path == path, e.Err != nil, ctx.Value(span{}))
+		panic("this must affect neither the caller nor the lock")
 	}
 	c := cell.Client(t)
 	request, cancel := context.WithCancel(context.WithValue(ctx, span{}, 7))

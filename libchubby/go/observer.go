@@ -3,6 +3,7 @@ package chubby
 import (
 	"context"
 	"errors"
+	"runtime/debug"
 	"time"
 )
 
@@ -26,29 +27,39 @@ type LockEvent struct {
 	Err      error         // why the lock was not acquired, or was lost
 }
 
+// callObserver recovers from a panic, which would leave a lock that the caller cannot release.
+func (c *Client) callObserver(ctx context.Context, event LockEvent) {
+	defer func() {
+		if why := recover(); why != nil {
+			c.settings.Logger.Error("chubby: the observer panicked", "path", event.Path,
+				"why", why, "stack", string(debug.Stack()))
+		}
+	}()
+	c.settings.Observer(ctx, event)
+}
+
 // observe reports the result of acquire, and later the end of the hold.
 func (c *Client) observe(ctx context.Context, path string,
 	acquire func() (*Lock, error)) (*Lock, error) {
-	observer := c.settings.Observer
-	if observer == nil {
+	if c.settings.Observer == nil {
 		return acquire()
 	}
 	began := time.Now()
 	l, err := acquire()
 	event, granted := LockEvent{LockNotAcquired, path, time.Since(began), 0, err}, time.Now()
 	if err != nil {
-		observer(ctx, event)
+		c.callObserver(ctx, event)
 		return nil, err
 	}
 	event.Kind, event.Token = LockAcquired, l.token
-	observer(ctx, event)
+	c.callObserver(ctx, event)
 	reportEnd := func() {
 		<-l.ctx.Done()
 		event.Kind, event.Duration = LockReleased, time.Since(granted)
 		if cause := context.Cause(l.ctx); errors.Is(cause, ErrLockLost) {
 			event.Kind, event.Err = LockLost, cause
 		}
-		observer(context.WithoutCancel(ctx), event)
+		c.callObserver(context.WithoutCancel(ctx), event)
 	}
 	if !c.spawn(reportEnd) {
 		reportEnd() // Close is ending the lock.
