@@ -69,6 +69,7 @@ type roster struct {
 	files   []memberFile // sorted by name
 	changed bool
 	denied  bool // an entry was unreadable, and no event reports that an ACL has changed
+	warned  bool // denied has been logged
 	session *session
 	after   uint64 // all changes up to this revision are applied
 }
@@ -85,6 +86,7 @@ func (r *roster) members() []Member {
 func (r *roster) advance(ctx context.Context, s *session) error {
 	if s != r.session {
 		r.session, r.after = s, 0 // The cell may be a new one, with other revisions.
+		s.logOutages()
 	}
 	feed, err := s.awaitEvents(ctx, r.path, r.after)
 	if err != nil {
@@ -149,9 +151,15 @@ func (r *roster) refresh(ctx context.Context, s *session, names []string) error 
 				return errs[i]
 			}
 			r.denied = r.denied || errors.Is(errs[i], ErrPermission)
+			if r.denied && !r.warned {
+				r.warned = true
+				s.client.settings.Logger.Warn("chubby: omitting members for which this client "+
+					"lacks read permission; see `chubby acl`", "path", r.path, "why", errs[i])
+			}
 			r.set(name, files[i])
 		}
 	}
+	r.warned = r.denied
 	return nil
 }
 

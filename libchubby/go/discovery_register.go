@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
@@ -32,6 +33,8 @@ type Registration struct {
 	value  string
 	cancel context.CancelFunc
 	done   chan struct{}
+
+	session atomic.Pointer[session] // of the latest attempt to publish
 }
 
 // An entry is the published file, which the session keeps open.
@@ -74,20 +77,17 @@ func (c *Client) Register(ctx context.Context, path string, member Member) (*Reg
 	return r, nil
 }
 
-// Close withdraws the member, and waits until the cell has confirmed that or ctx ends. The
-// withdrawal then continues in the background. Further calls do no harm.
+// Close withdraws the member. Like [Lock.Unlock], it waits for the cell until ctx or the lease
+// ends. The withdrawal then continues in the background. Further calls do no harm.
 func (r *Registration) Close(ctx context.Context) error {
 	r.cancel()
-	select {
-	case <-r.done:
-		return nil
-	case <-ctx.Done():
-		return about("withdraw", r.path, unanswered(ended(ctx)))
-	}
+	return about("withdraw", r.path, unanswered(r.session.Load().awaitRelease(ctx, r.done)))
 }
 
 func (r *Registration) publish(ctx context.Context) (*entry, error) {
 	return perform(ctx, r.client, r.path, false, func(s *session) (*entry, error) {
+		r.session.Store(s)
+		s.logOutages()
 		for after, hasWarned := uint64(0), false; ; hasWarned = true {
 			var err error
 			if after, err = s.awaitChange(ctx, r.path, after); err != nil {

@@ -235,19 +235,25 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	if cause := context.Cause(l.ctx); cause != ErrUnlocked {
 		return about("unlock", l.path, cause)
 	}
-	for {
-		left := l.session.leaseLeft()
+	return about("unlock", l.path, l.session.awaitRelease(ctx, released))
+}
+
+// awaitRelease waits until released is closed, or ctx or the lease ends.
+func (s *session) awaitRelease(ctx context.Context, released <-chan struct{}) error {
+	for left := s.leaseLeft(); left > 0; left = s.leaseLeft() {
 		select {
 		case <-released:
 			return nil
 		case <-ctx.Done():
-			return about("unlock", l.path, ended(ctx))
+			return ended(ctx)
 		case <-time.After(left):
-			if left <= 0 {
-				return about("unlock", l.path, fail(ErrUnavailable,
-					"the cell does not answer, and is told when it does"))
-			}
 		}
+	}
+	select {
+	case <-released:
+		return nil
+	default:
+		return fail(ErrUnavailable, "the cell does not answer, and is told when it does")
 	}
 }
 

@@ -27,6 +27,8 @@ type session struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
+	outageLog sync.Once
+
 	process process
 	standby pool // connections to other replicas, in a crowd or during a search
 

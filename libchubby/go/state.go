@@ -3,6 +3,7 @@ package chubby
 import (
 	"context"
 	"errors"
+	"time"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/clock"
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
@@ -51,6 +52,27 @@ func (c *Client) ConnectionState() ConnectionState {
 // isConnected reports whether the master answers, as far as is known. The caller holds mu.
 func (s *session) isConnected() bool {
 	return s.isLinked() && !s.silent.Load() && clock.Now() < s.leaseEnd
+}
+
+// logOutages makes the session log each outage that outlasts a failover. Registrations and watches
+// of members need that, because they wait for the cell without returning an error.
+func (s *session) logOutages() {
+	const warnAfter = 3 // seconds
+	monitor := func() {
+		log := s.client.settings.Logger
+		for seconds := 0; sleep(s.ctx, time.Second); {
+			if err := s.unavailable(); err == nil {
+				if seconds >= warnAfter {
+					log.Info("chubby: the cell is reachable again")
+				}
+				seconds = 0
+			} else if seconds++; seconds == warnAfter {
+				log.Warn("chubby: the cell is unreachable; registrations may expire, and lists "+
+					"of members are not updated", "why", err)
+			}
+		}
+	}
+	s.outageLog.Do(func() { s.client.spawn(monitor) })
 }
 
 // Ping checks that the master of the default cell answers, and opens a session if there is none.
