@@ -23,6 +23,7 @@ struct chubby_members {
 	struct member *items; /* owned; sorted by name */
 	size_t count;
 	bool was_read, has_changed;
+	bool has_warned; /* about unreadable entries, since all were last readable */
 	bool was_denied; /* an entry was unreadable, and no event reports that an ACL has changed */
 	uint64_t after;  /* all changes up to this revision are applied; 0: none in this session */
 	struct chubby_call
@@ -119,6 +120,14 @@ static enum chubby_code read_finish(struct chubby_members *m, struct attempt *a,
 	if (code != CHUBBY_OK && code != CHUBBY_NOT_FOUND && code != CHUBBY_IS_DIRECTORY &&
 	    code != CHUBBY_PERMISSION_DENIED)
 		return code;
+	if (code == CHUBBY_PERMISSION_DENIED && !m->has_warned) {
+		char *message = mem_format("omitting members without read permission: %s",
+					   a->error.message);
+
+		service_log(&m->service, message);
+		free(message);
+		m->has_warned = true;
+	}
 	m->was_denied |= code == CHUBBY_PERMISSION_DENIED;
 	member_set(m, name,
 		   s.ephemeral && s.kind == CHUBBY_FILE && file.size_bytes > 0 ? file.data : NULL,
@@ -228,6 +237,7 @@ static enum chubby_code advance(struct chubby_members *m, struct attempt *a)
 		m->after = changes.revision;
 	else
 		m->was_denied |= was_denied;
+	m->has_warned &= m->was_denied;
 	chubby_changes_free(&changes);
 	while (n.count > 0)
 		free(n.items[--n.count]);
