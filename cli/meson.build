@@ -1,7 +1,7 @@
 # The parts that need no cell are a library of their own, so that tests can link them.
 cli_parse = static_library('cli_parse',
   files('admin/bench_show.c', 'admin/doctor/advice.c', 'admin/doctor/access.c', 'admin/doctor/tokens.c',
-    'files/multi_words.c'),
+    'discovery/roster.c', 'files/multi_words.c'),
   files('common/moment.c', 'common/moment_words.c'),
   files('common/options.c', 'common/output.c', 'common/settings.c',
     'common/suggest.c', 'common/table.c'),

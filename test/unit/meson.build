@@ -287,6 +287,7 @@ unit_tests = {
     'cli': [cli_parse_dep],
     'doctor_advice': [cli_parse_dep],
     'moment': [cli_parse_dep],
+    'roster': [cli_parse_dep],
   },
 }
 

@@ -114,6 +114,38 @@ def service_discovery():
 
 
 @case
+def invalid_members():
+    """members with unusable addresses do not block the HAProxy configuration"""
+    cases.needs("haproxy")
+    script = programs("docs/recipes/service-discovery.md")["haproxy.sh"]
+    # The resolver rejects the overlong name without sending a query.
+    values = ["a" * 300 + ":80", "a..b:80", ".:80", "a:0", "a:65536", "a b", "127.0.0.1:9001"]
+    with tempfile.TemporaryDirectory() as directory:
+        subprocess.run(["sh", "-c", script], cwd=directory, check=True, text=True,
+                       input="".join(f"name\t{v}\n" for v in values), stdout=subprocess.DEVNULL)
+        assert "server 127.0.0.1:9001" in Path(directory, "haproxy.cfg").read_text("utf-8")
+
+
+@case
+def vanished_members():
+    """a watch logs that it keeps a vanished member, and drops it without a further change"""
+    with cells.Cell(replicas=1) as c, \
+            subprocess.Popen([cells.CHUBBY, "members", "--watch", "--keep-vanished", "200ms",
+                              "/ls/local/web"], env=c.env, text=True, stdout=subprocess.PIPE,
+                             stderr=subprocess.PIPE) as watch:
+        try:
+            assert watch.stdout.readline() == "\n"
+            with subprocess.Popen([cells.CHUBBY, "register", "/ls/local/web", "a", "--", "cat"],
+                                  env=c.env, stdin=subprocess.PIPE):
+                assert watch.stdout.read(5) == "a\ta\n\n"
+            assert watch.stdout.readline() == "\n"
+        finally:
+            watch.terminate()
+        assert re.findall("; (.*) the vanished", watch.stderr.read()) == \
+            ["keeping", "no longer keeping"]
+
+
+@case
 def node_layouts():
     """an election has the node that the page shows"""
     follow("recipes/node-layouts")
