@@ -597,14 +597,19 @@ public final class ChubbyClient implements AutoCloseable {
      * @throws InterruptedException if the thread is interrupted
      */
     public SortedMap<String, String> members(String path) throws InterruptedException {
-        return watchMembers(path).current();
+        Cell cell = cellOf(Names.recipe(path));
+        try {
+            return new Roster(cell, path).current();
+        } catch (ChubbyException e) {
+            throw e.about(path);
+        }
     }
 
     /**
      * Reads the members of a service, and follows them from now on.
      *
      * @param path the service's directory, which need not exist yet
-     * @return the cursor
+     * @return the members; close them to stop following
      * @throws InterruptedException if the thread is interrupted
      */
     public Members watchMembers(String path) throws InterruptedException {

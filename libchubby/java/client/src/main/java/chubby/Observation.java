@@ -47,7 +47,7 @@ final class Observation {
         long nowNs = System.nanoTime();
         LockEvent event =
                 new LockEvent(kind, path, Duration.ofNanos(nowNs - beganNs), token, reason);
-        cell.threads.reports.add(() -> cell.settings.observer.observe(event));
+        cell.threads.observations.add(() -> cell.settings.observer.observe(event));
         beganNs = nowNs;
     }
 }

@@ -29,6 +29,7 @@ public final class Registration implements AutoCloseable {
     private final Runnable onStop = this::stop;
     private final Semaphore news = new Semaphore(0);
     private final CompletableFuture<Void> withdrawn = new CompletableFuture<>();
+    private final OutageLog outage;
     private Handle entry;
     /** The entry was looked at after this revision. */
     private volatile long after;
@@ -50,6 +51,7 @@ public final class Registration implements AutoCloseable {
         this.lifecycle = lifecycle;
         this.value = ByteString.copyFromUtf8(value);
         path = directory + "/" + name;
+        outage = new OutageLog(cell, toString());
     }
 
     Registration begin() throws InterruptedException {
@@ -120,14 +122,13 @@ public final class Registration implements AutoCloseable {
                 try {
                     Thread.sleep(isFailing ? RETRY_MS : 0);
                     keepOnce();
+                    outage.check(null);
                     isFailing = false;
                 } catch (ChubbyException | OutOfMemoryError e) {
                     if (cell.isClosed) {
                         return;
                     }
-                    if (!isFailing) {
-                        Threads.LOG.log(WARNING, this + " is retrying: " + e);
-                    }
+                    outage.check(e);
                     isFailing = true;
                 }
             }
@@ -155,7 +156,9 @@ public final class Registration implements AutoCloseable {
         Calls.Call feed = cell.call(this::follow);
         try {
             if (feed != null) {
-                news.acquire();
+                while (!news.tryAcquire(OutageLog.CHECK_TIME.toSeconds(), TimeUnit.SECONDS)) {
+                    outage.check(null);
+                }
             } else if (entry.loss == null) {
                 news.tryAcquire(POLL_SECONDS, TimeUnit.SECONDS);
             }

@@ -7,7 +7,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** Runs the owner's log messages and observer calls in order, on one worker thread at a time. */
+/** Runs the owner's log messages or observer calls in order, on one worker thread at a time. */
 final class Reports {
     private static final int WAITING_MAX = 65_536;
 
@@ -55,7 +55,7 @@ final class Reports {
     private void run(Runnable report) {
         try {
             report.run();
-        } catch (RuntimeException e) {
+        } catch (Throwable e) {
             Threads.LOG.log(WARNING, "the lock observer has failed", e);
         }
         if (hasDropped.getAndSet(false)) {

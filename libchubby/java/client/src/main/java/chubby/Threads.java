@@ -19,6 +19,8 @@ final class Threads extends Recoverable {
 
     final Owner owner = new Owner(work -> make(work, "chubby-owner"), this::report);
     final Reports reports = new Reports(this);
+    /** This is separate, so that a slow observer does not delay the warning about a lost lock. */
+    final Reports observations = new Reports(this);
 
     private final Set<Thread> made = ConcurrentHashMap.newKeySet();
     private final ExecutorService pool =

@@ -19,6 +19,7 @@ import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
@@ -102,11 +103,36 @@ class EssentialsTest {
                     "--yes", path);
             expect(LockEvent.Kind.ACQUIRED, LockEvent.Kind.NOT_ACQUIRED,
                     LockEvent.Kind.NOT_ACQUIRED, LockEvent.Kind.LOST);
-            assertEquals(1, log.stream().filter(line -> line.contains("lost the lock " + path))
-                    .count());
+            waitFor("one warning", () -> log.stream()
+                    .filter(line -> line.contains("lost the lock " + path)).count() == 1);
         } finally {
             logger.setFilter(null);
         }
+    }
+
+    @Test
+    void anObserverThatBlocksAndThrowsMissesNothing() throws Exception {
+        CompletableFuture<Void> resumed = new CompletableFuture<>();
+        try (ChubbyClient own = CELL.client().lease(HANG).connectTimeout(HANG).observer(event -> {
+            resumed.join();
+            events.add(event);
+            throw new AssertionError("the observer is broken");
+        }).build()) {
+            own.lock(path).close();
+            other.lock(path).close();
+            resumed.complete(null);
+            expect(LockEvent.Kind.ACQUIRED, LockEvent.Kind.RELEASED);
+        }
+    }
+
+    @Test
+    void membersStayCurrentUntilTheyAreClosed() throws Exception {
+        Members members = other.watchMembers(path);
+        client.register(path, "here");
+        waitFor("the member", () -> members.current().containsKey("here"));
+        assertEquals(Map.of("here", "here"), members.take());
+        members.close();
+        refused(ErrorCode.CLOSED, "closed", members::take);
     }
 
     @Test
