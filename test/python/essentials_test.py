@@ -3,6 +3,7 @@ import asyncio
 import os
 import pickle
 import queue
+import threading
 
 import world
 import chubby
@@ -101,6 +102,28 @@ def observer():
         expect("acquired", "released", "acquired", "released")
         pickle.dumps(own)
     assert events.empty()
+
+
+@case
+def slow_observer():
+    """an observer that blocks on one loss does not delay the next on_lost"""
+    told, seen, resumed = queue.Queue(), queue.Queue(), threading.Event()
+
+    def observe(event):
+        if event.kind == "lost":
+            resumed.wait()
+            seen.put(event.path)
+
+    with chubby.Client(observer=observe) as own:
+        locks = [own.lock(path(), on_lost=told.put) for _ in range(2)]
+        try:
+            for lock in locks:
+                lock.acquire()
+                revoke(lock.path)
+                assert told.get(timeout=PATIENCE_S) == lock
+        finally:
+            resumed.set()
+        assert [seen.get(timeout=PATIENCE_S) for _ in locks] == [lock.path for lock in locks]
 
 
 @case

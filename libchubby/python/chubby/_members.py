@@ -7,6 +7,7 @@ from typing import Iterable
 from . import _native as n
 from . import _nodes as nodes
 from ._attempt import Attempt, Call
+from ._callbacks import log
 from ._errors import ChubbyError, Code, NotFound, error_of
 from ._handle import Handle
 from ._native import lib
@@ -30,6 +31,7 @@ class Roster:
         self.values: dict[str, str] = {}
         self.has_changed = True
         self.was_denied = False  # No event reports that an ACL has changed.
+        self._has_warned = False
         self._versions: dict[str, tuple[int, float]] = {}  # The time tells two cells apart.
 
     def members(self) -> dict[str, str]:
@@ -64,6 +66,11 @@ class Roster:
             finally:
                 for call in calls.values():
                     call.discard()
+        if self.was_denied and not self._has_warned:
+            log.warning("Some members of %s are not listed, because this client lacks read "
+                        "permission on their entries. Grant it with `chubby acl set --recursive "
+                        "%s --read ACL`.", self._path, self._path)
+        self._has_warned = self.was_denied
 
     def _take(self, name: str, call: Call) -> None:
         contents, stat, value = n.Contents(), n.Stat(), ""

@@ -1,11 +1,16 @@
 """Tells the observer of a client how waits and holds have ended."""
 from __future__ import annotations
 
+import collections
 import time
 from typing import Callable, Literal, NamedTuple
 
-from ._callbacks import call_logged
+from . import _forks as forks
+from . import _system
+from ._callbacks import call_logged, log
+from ._errors import ChubbyError
 from ._grant import Grant
+from ._session import require_not_exiting
 
 
 class LockEvent(NamedTuple):
@@ -21,6 +26,41 @@ class LockEvent(NamedTuple):
 Observer = Callable[[LockEvent], object]
 
 
+class _Losses:
+    """Reports losses on a temporary thread, since the thread that finds them also runs on_lost."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        self._waiting: collections.deque[tuple[Observer, LockEvent]] = collections.deque()
+        self._draining = _system.Lock()
+
+    def report(self, observer: Observer, event: LockEvent) -> None:
+        self._waiting.append((observer, event))
+        if not self._draining.locked():
+            try:
+                require_not_exiting()  # The exit would no longer wait for a new thread.
+                _system.start("chubby-observer", self._drain, daemon=False)
+            except (ChubbyError, RuntimeError, MemoryError):
+                self._drain()
+
+    def _drain(self) -> None:
+        draining = self._draining  # An observer that forks replaces it.
+        while self._waiting and draining.acquire(blocking=False):
+            try:
+                while self._waiting:
+                    call_logged(*self._waiting.popleft())
+            except BaseException:
+                log.exception("The observer has failed.")
+            finally:
+                draining.release()
+
+
+_losses = _Losses()
+forks.resets.append(_losses.reset)
+
+
 class Observation:
     """One wait, and the hold that follows it."""
 
@@ -30,7 +70,8 @@ class Observation:
     def _report(self, kind: Literal["acquired", "not_acquired", "released", "lost"], token: int,
                 error: BaseException | None) -> None:
         began, self._began = self._began, time.monotonic()
-        call_logged(self._observer, LockEvent(kind, self._path, self._began - began, token, error))
+        report = _losses.report if kind == "lost" else call_logged
+        report(self._observer, LockEvent(kind, self._path, self._began - began, token, error))
 
     def failed(self, error: BaseException | None) -> None:
         self._report("not_acquired", 0, error)
