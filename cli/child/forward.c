@@ -79,6 +79,12 @@ static void drop_undone(struct forward *f, int number)
 	f->count = kept;
 }
 
+/* SIGHUP asks many servers to reload. */
+static bool signal_ends_server(int number)
+{
+	return signal_asks_to_end(number) && number != SIGHUP;
+}
+
 void forward_add(struct forward *f, const struct signalfd_siginfo *info)
 {
 	int64_t now_ns = clock_now_ns(), unrelated_ns = now_ns - UNRELATED_AFTER_NS;

@@ -42,8 +42,6 @@ enum signal_effect signal_effect(int number);
 /* Tells whether people, terminals and service managers use this signal to ask programs to end.
  * Others that would end a program have a meaning of their own in programs that handle them. */
 bool signal_asks_to_end(int number);
-/* Does the same without SIGHUP, which asks many servers to reload. */
-bool signal_ends_server(int number);
 /* Lets the signal do to this process what it does by default: end it, without a core file, or stop
  * it until it is continued. Returns if the kernel does not allow that (process 1). */
 void signal_act_by_default(int number);

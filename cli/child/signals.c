@@ -85,11 +85,6 @@ bool signal_asks_to_end(int number)
 	return number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGTERM;
 }
 
-bool signal_ends_server(int number)
-{
-	return signal_asks_to_end(number) && number != SIGHUP;
-}
-
 void signal_act_by_default(int number)
 {
 	sigset_t one, before;
