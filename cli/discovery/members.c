@@ -9,8 +9,6 @@
 
 /* A command that has failed runs again after this time, because its work may be half done. */
 #define RETRY_MS 5000
-/* After an outage, a watcher may reconnect this much earlier than the members. */
-#define SETTLE_NS (5 * NS_PER_S)
 #define KEEP_MAX_MS INT64_C(86400000)
 
 static struct {
@@ -31,9 +29,7 @@ struct following {
 	struct holding holding;
 	struct chubby_members *members; /* owned */
 	struct roster roster;
-	int64_t due_ns;     /* when to show the list or retry the command, or TIME_NEVER */
-	int64_t settled_ns; /* no change is shown before this time */
-	bool has_warned;    /* the library has logged an error since the last list */
+	int64_t due_ns; /* when to show the list or retry the command, or TIME_NEVER */
 };
 
 static json_t *list_as_json(const struct following *f)
@@ -133,12 +129,6 @@ static bool list_update(struct following *f, bool has_new_list)
 	return has_changed;
 }
 
-static void list_warn(void *following, const char *message)
-{
-	((struct following *)following)->has_warned = true;
-	discovery_log(NULL, message);
-}
-
 static void list_cancel(void *following)
 {
 	chubby_members_cancel(((struct following *)following)->members);
@@ -158,13 +148,8 @@ static int lists_show(struct following *f, char *const command[])
 			return 128 + f->holding.ended_by;
 		if (code != CHUBBY_OK && (code != CHUBBY_DEADLINE_EXCEEDED || is_first))
 			return failure(&e);
-		if (code == CHUBBY_OK && f->has_warned) {
-			f->has_warned = false;
-			if (options.keep_ms > 0 && !is_first)
-				f->settled_ns = clock_now_ns() + SETTLE_NS;
-		}
 		if (list_update(f, code == CHUBBY_OK) || is_first)
-			f->due_ns = f->settled_ns;
+			f->due_ns = f->roster.settled_ns;
 		is_first = false;
 		if (clock_now_ns() < f->due_ns)
 			continue;
@@ -195,7 +180,7 @@ static int members_main(const struct cli *c)
 	config = config_of_options(&session);
 	if (chubby_members_new(&config, c->arguments[0], &f.members, &e) != CHUBBY_OK)
 		return failure(&e);
-	chubby_members_set_log(f.members, list_warn, &f);
+	chubby_members_set_log(f.members, discovery_log, NULL);
 	holder_prepare(&f.holding, c, &options.holder, c->arguments[0], command,
 		       command[0] != NULL);
 	f.holding.only_wraps = true;

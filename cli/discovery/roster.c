@@ -7,6 +7,8 @@
 
 /* Sessions that lose the cell together expire within one default lease, which this exceeds. */
 #define WINDOW_NS (15 * NS_PER_S)
+/* After a restore, a watcher may reconnect this much earlier than the last members. */
+#define SETTLE_NS (3 * NS_PER_S)
 
 struct roster_member *roster_list_add(struct roster_list *l, const char *name, const char *value)
 {
@@ -85,6 +87,7 @@ static void keeping_decide(struct roster *r, int64_t now_ns)
 
 bool roster_update(struct roster *r, const struct roster_list *exact, int64_t now_ns)
 {
+	const bool was_keeping = r->peak > 0;
 	struct roster_list shown = {0};
 	bool has_changed;
 
@@ -108,6 +111,9 @@ bool roster_update(struct roster *r, const struct roster_list *exact, int64_t no
 	for (size_t i = 0; i < shown.count && !has_changed; i++)
 		has_changed = by_name(&shown.items[i], &r->shown.items[i]) != 0 ||
 			      strcmp(shown.items[i].value, r->shown.items[i].value) != 0;
+	if (r->keep_ns > 0 && !was_keeping && shown.count + 1 < r->shown.count &&
+	    4 * shown.count < 3 * r->shown.count)
+		r->settled_ns = now_ns + SETTLE_NS;
 	list_replace(&r->shown, shown);
 	return has_changed;
 }

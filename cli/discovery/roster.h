@@ -5,7 +5,8 @@
  * covers the members that vanished in that window or vanish later, unless their name or value is
  * listed again. It ends when the exact list is back at the peak, or after `keep_ns`.
  *
- * This code is pure. The Go example resolver has the same rule.
+ * The Go example resolver has the same rule. In addition, the tool briefly delays an update that
+ * loses several members and over a quarter of the list. This code is pure.
  */
 #ifndef CHUBBY_CLI_ROSTER_H
 #define CHUBBY_CLI_ROSTER_H
@@ -31,8 +32,9 @@ struct roster {
 	int64_t keep_ns;                 /* 0: the list is always exact */
 	struct roster_list exact, shown; /* sorted by name */
 	struct roster_list vanished;
-	size_t peak;      /* 0 unless members are being kept */
-	int64_t until_ns; /* when the keeping ends */
+	size_t peak;        /* 0 unless members are being kept */
+	int64_t until_ns;   /* when the keeping ends */
+	int64_t settled_ns; /* the caller shows no change before this time */
 };
 
 /* Appends copies of the strings. The result is valid until the next call. */

@@ -17,7 +17,8 @@ struct step {
 
 #define FOLLOW(keep_s, ...) follow(keep_s, (const struct step[]){__VA_ARGS__, {0}})
 
-static void follow(int64_t keep_s, const struct step *s)
+/* Returns the second until which changes are delayed. */
+static int64_t follow(int64_t keep_s, const struct step *s)
 {
 	struct roster r = {.keep_ns = keep_s * NS_PER_S};
 
@@ -35,6 +36,7 @@ static void follow(int64_t keep_s, const struct step *s)
 		assert_int_equal(has_changed, strcmp(before, shown) != 0);
 	}
 	roster_release(&r);
+	return r.settled_ns / NS_PER_S;
 }
 
 static void ordinary_changes_are_exact(void **state)
@@ -66,6 +68,16 @@ static void a_listed_value_replaces_a_kept_member(void **state)
 	FOLLOW(60, {0, "abc", "abc"}, {1, "", "abc"}, {2, "Ab", "Abc"}, {3, "", "Abc"});
 }
 
+static void only_a_sudden_loss_is_delayed(void **state)
+{
+	(void)state;
+	assert_int_equal(FOLLOW(60, {0, "abcd", "abcd"}, {1, "ab", "ab"}), 4);
+	assert_int_equal(FOLLOW(0, {0, "abcd", "abcd"}, {1, "ab", "ab"}), 0);
+	assert_int_equal(FOLLOW(60, {0, "ab", "ab"}, {1, "a", "a"}), 0);
+	assert_int_equal(FOLLOW(60, {0, "abcdefgh", "abcdefgh"}, {1, "abcdef", "abcdef"}), 0);
+	assert_int_equal(FOLLOW(5, {0, "ab", "ab"}, {1, "", "ab"}, {6, NULL, ""}), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -73,6 +85,7 @@ int main(void)
 		cmocka_unit_test(keeps_until_the_peak_returns),
 		cmocka_unit_test(keeps_for_a_bounded_time),
 		cmocka_unit_test(a_listed_value_replaces_a_kept_member),
+		cmocka_unit_test(only_a_sudden_loss_is_delayed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
