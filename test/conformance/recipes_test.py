@@ -271,6 +271,22 @@ def entries(commands):
             all_see(watchers, [])
 
 
+@case
+def unreadable_entry_warning(commands):
+    """Python and Java warn about a member that they may list but not read"""
+    with Scene(1, True, 60).playing() as s, contextlib.ExitStack() as stack:
+        tool_member(s, stack, "hidden")
+        cells.wait_for("the member", lambda: s.tool("members", SERVICE).stdout, ANSWER_S)
+        s.tool("acl", "set", f"{SERVICE}/hidden", "--read", "administer")
+        s.cell.certificate("team", "client", "team")
+        for client in commands.keys() & {"python", "java"}:
+            d = start(s, {client: commands[client]}, CHUBBY_TLS=s.cell.tls_of("team"))[client]
+            all_see([Watcher(d)], [])
+            assert b"read permission" in os.pread(d.errors.fileno(), 65536, 0), client
+            d.end()
+            assert d.process.wait(ANSWER_S) == 0, client
+
+
 @long_case
 def long_outage(commands):
     """no member disappears if the cell returns just after the grace period of C and Python"""
