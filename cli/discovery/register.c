@@ -3,7 +3,6 @@
  * thread handles signals and health checks. Another thread waits for the cell.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -16,14 +15,12 @@
 #include "base/time.h"
 #include "discovery.h"
 #include "discovery/registration.h"
+#include "health_check.h"
 #include "support/config.h"
 
 #define RETRY_MS 1000
 /* How long an outage of the cell can delay the start of the drain. */
 #define WITHDRAW_WITHIN_NS (2 * NS_PER_S)
-/* With these two values, a hung server is withdrawn after at most 2.75 check intervals. */
-#define FAILURES_TO_WITHDRAW 2
-#define CHECK_TIMEOUT_PERCENT 75
 
 static struct {
 	struct holder_options holder;
@@ -132,85 +129,13 @@ static void entry_end(struct holding *h)
 	close(entry.withdraw);
 }
 
-/* ---- health checks -------------------------------------------------------------------------- */
-
-static struct {
-	struct run run; /* its pid is 0 between checks */
-	int64_t timeout_at_ns, next_at_ns;
-	uint64_t failures; /* in a row */
-	bool is_healthy;
-} check;
-
-static bool check_start(struct holding *h)
-{
-	static char shell[] = "/bin/sh", flag[] = "-c";
-	char *const argv[] = {shell, flag, mem_strdup(options.check), NULL};
-	const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-	const struct run_environment e = {.input = null, .output = null};
-
-	if (null >= 0 && run_start(argv, &e, &h->signals, &check.run) == 0) {
-		h->check_pid = check.run.pid;
-		(void)setpgid(check.run.pid, check.run.pid);
-		run_begin(&check.run);
-	}
-	if (null >= 0)
-		close(null);
-	free(argv[2]);
-	return check.run.pid != 0;
-}
-
-static void check_kill(struct holding *h)
-{
-	if (check.run.pid == 0)
-		return;
-	(void)kill(-check.run.pid, SIGKILL);
-	(void)run_ended(&check.run);
-	check.run.pid = h->check_pid = 0;
-}
-
-/* `problem` is NULL if the check has succeeded. */
-static void check_count(const char *path, const char *problem)
-{
-	if (problem == NULL) {
-		if (check.failures >= FAILURES_TO_WITHDRAW)
-			say("%s: the check succeeded; publishing the member", path);
-		check.failures = 0;
-		check.is_healthy = true;
-	} else if (++check.failures == FAILURES_TO_WITHDRAW) {
-		say("%s: the check %s; the member is unlisted until it succeeds", path, problem);
-		check.is_healthy = false;
-	}
-}
-
-/* Returns when to call it again, unless a child ends first. */
-static int64_t check_step(struct holding *h)
-{
-	const int64_t now_ns = clock_now_ns(), every_ns = options.check_every_ms * NS_PER_MS;
-
-	if (check.run.pid != 0) {
-		if (h->check_pid == 0)
-			check_count(h->path, h->check_status == 0 ? NULL : "failed");
-		else if (now_ns >= check.timeout_at_ns)
-			check_count(h->path, "timed out");
-		else
-			return check.timeout_at_ns;
-		check_kill(h);
-	}
-	if (now_ns >= check.next_at_ns) {
-		check.next_at_ns = now_ns + every_ns;
-		check.timeout_at_ns = now_ns + every_ns * CHECK_TIMEOUT_PERCENT / 100;
-		if (check_start(h))
-			return check.timeout_at_ns;
-		check_count(h->path, "could not be started");
-	}
-	return check.next_at_ns;
-}
-
 /* ---- serving and draining ------------------------------------------------------------------- */
+
+static struct health_check check;
 
 static int64_t serve_step(struct holding *h)
 {
-	const int64_t due_ns = options.check != NULL ? check_step(h) : TIME_NEVER;
+	const int64_t due_ns = options.check != NULL ? health_check_step(&check, h) : TIME_NEVER;
 
 	return time_earlier(due_ns, entry_step(h, options.check == NULL || check.is_healthy));
 }
@@ -220,7 +145,7 @@ static int64_t drain_step(struct holding *h)
 {
 	static int64_t begins_ns = TIME_NEVER;
 
-	check_kill(h);
+	health_check_kill(&check, h);
 	(void)entry_step(h, false);
 	begins_ns = time_earlier(begins_ns,
 				 clock_now_ns() +
@@ -333,8 +258,10 @@ static int register_main(const struct cli *c)
 	entry.withdraw = eventfd(0, EFD_CLOEXEC);
 	CHECK(entry.withdraw >= 0);
 	holder_prepare(&h, c, &options.holder, c->arguments[0], command, true);
+	check.command = options.check;
+	check.every_ns = options.check_every_ms * NS_PER_MS;
 	status = register_run(&h, command);
-	check_kill(&h);
+	health_check_kill(&check, &h);
 	entry_end(&h);
 	return holder_end(&h, status);
 }
