@@ -93,8 +93,9 @@ func (m *Semaphore) joinLine(ctx context.Context, o options) error {
 	case m.inLine <- struct{}{}:
 		return nil
 	default:
-		o.queued.Store(true)
 	}
+	// A full line means that the semaphore is busy, unless the cell does not answer.
+	defer func() { o.queued.Store(m.client.ConnectionState() == Connected) }()
 	deadline, mayYield := ctx.Deadline()
 	for margin := min(time.Until(deadline)/4, time.Second/4); ; mayYield = false {
 		select {
