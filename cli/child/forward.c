@@ -212,7 +212,8 @@ static void pass_on_or_defer(struct forward *f, const struct signalfd_siginfo *i
 			     bool group_got_it)
 {
 	if (f->defers && signal_ends_server((int)info->ssi_signo)) {
-		if (f->deferred.ssi_signo == 0) {
+		if (f->deferred.ssi_signo == 0 || f->deferred_is_own) {
+			f->deferred_is_own = false;
 			f->is_terminating = true;
 			f->deferred = *info;
 			f->group_got_deferred = group_got_it;
@@ -228,7 +229,11 @@ static void pass_on_or_defer(struct forward *f, const struct signalfd_siginfo *i
 
 void forward_now(struct forward *f, const struct signalfd_siginfo *info)
 {
+	/* A parent that signals this process and then exits has asked only once. */
+	if (f->defers && f->is_terminating)
+		return;
 	pass_on_or_defer(f, info, false);
+	f->deferred_is_own = true;
 }
 
 void forward_command_ended(struct forward *f)

@@ -219,6 +219,7 @@ struct forward {
 	bool is_terminating;              /* one of these signals has arrived */
 	struct signalfd_siginfo deferred; /* its number is 0 if none waits */
 	bool group_got_deferred;
+	bool deferred_is_own; /* it came from forward_now(), and a real signal replaces it */
 };
 
 /* Begins for a command that does not run yet. Until forward_end() there is a witness. */
