@@ -119,13 +119,15 @@ void connection_doubt(struct connection *c, const struct transport_user *u)
 	/* After a slow handshake, a slow answer is no sign of a broken connection either. */
 	const bool is_queued = u->pace.keeps_handshake && (greets || c->doubted) &&
 			       clock_now_ns() - c->created_ns < NEWCOMER_GREETING_NS;
+	/* The kernel of a busy server would have acknowledged the first bytes. */
+	const bool is_dropped = u->pace.keeps_handshake &&
+				connection_contact(c) == CONTACT_HANDSHAKE &&
+				connection_has_unacknowledged(c);
 
 	if (!greets && u->pace.lease_end_ns != 0)
 		c->is_silent = true;
-	else if (u->pace.keeps_handshake && connection_contact(c) == CONTACT_HANDSHAKE &&
-		 connection_has_unacknowledged(c))
-		c->retired = true; /* the kernel of a busy server would have acknowledged it */
-	else if (!is_queued && (!greets || clock_now_ns() - since_ns >= GREETING_NS))
+	else if (is_dropped ||
+		 (!is_queued && (!greets || clock_now_ns() - since_ns >= GREETING_NS)))
 		c->retired = true;
 	else
 		c->doubted = true;

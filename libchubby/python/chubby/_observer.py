@@ -70,8 +70,11 @@ class Observation:
     def _report(self, kind: Literal["acquired", "not_acquired", "released", "lost"], token: int,
                 error: BaseException | None) -> None:
         began, self._began = self._began, time.monotonic()
-        report = _losses.report if kind == "lost" else call_logged
-        report(self._observer, LockEvent(kind, self._path, self._began - began, token, error))
+        event = LockEvent(kind, self._path, self._began - began, token, error)
+        if kind == "lost":
+            _losses.report(self._observer, event)
+        else:
+            call_logged(self._observer, event)
 
     def failed(self, error: BaseException | None) -> None:
         self._report("not_acquired", 0, error)
