@@ -1,4 +1,4 @@
-/* What the command-line tool needs of a registration, in addition to the public functions. */
+/* Private functions of a registration, for the command-line tool. */
 #ifndef CHUBBY_DISCOVERY_REGISTRATION_H
 #define CHUBBY_DISCOVERY_REGISTRATION_H
 

@@ -31,6 +31,6 @@ int main(int argc, char **argv)
 	fprintf(stderr, "discovery: %s\n", error.message);
 	chubby_members_free(members);
 	chubby_registration_free(registration);
-	/* It now keeps serving until its clients have the new list, and then stops. */
+	/* A server keeps serving here until its clients have the new list. */
 	return 1;
 }
