@@ -1,7 +1,7 @@
 /* Reads the table of principals, and decides who may see their names. */
 #include "replica/replica_internal.h"
 
-/* Of each kind: refused, expiring and busiest. */
+/* The refused, the expiring and the busiest principals each get a third of the names. */
 #define NAMED_MAX (WEB_PRINCIPALS_MAX / 3)
 #define STATUS_REFUSED_MAX 46
 
