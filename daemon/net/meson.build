@@ -21,12 +21,17 @@ endif
 net_grpc_dep = declare_dependency(compile_args: grpc_features, dependencies: grpc_dep)
 
 net_lib = static_library('net',
-  files('listen.c', 'net.c', 'server.c'),
-  files('clients/call.c', 'clients/clients.c', 'clients/lane.c', 'clients/methods.c', 'clients/probe.c', 'clients/stream.c'),
-  files('peers/certificates.c', 'peers/inbound.c', 'peers/joined_frame.c', 'peers/link.c', 'peers/peer_provider.c', 'peers/peer_tls.c', 'peers/peer_trouble.c', 'peers/peers.c', 'peers/refused_handshakes.c', 'peers/resolver.c'),
-  files('accept/connections.c', 'accept/descriptors.c', 'accept/local.c', 'accept/local_count.c', 'accept/local_relay.c', 'accept/naming_check.c', 'accept/plain_acceptor.c'),
-  files('queue/id_table.c', 'queue/payload.c', 'queue/posts.c', 'queue/queue.c'),
-  files('compat/abseil.c', 'compat/compat.c', 'compat/release.c'), net_workarounds,
+  files(
+    'listen.c', 'net.c', 'server.c',
+    'accept/connections.c', 'accept/descriptors.c', 'accept/local.c', 'accept/local_count.c',
+    'accept/local_relay.c', 'accept/naming_check.c', 'accept/plain_acceptor.c',
+    'clients/call.c', 'clients/clients.c', 'clients/lane.c', 'clients/methods.c',
+    'clients/probe.c', 'clients/stream.c',
+    'compat/abseil.c', 'compat/compat.c', 'compat/release.c',
+    'peers/certificates.c', 'peers/inbound.c', 'peers/joined_frame.c', 'peers/link.c',
+    'peers/peer_provider.c', 'peers/peer_tls.c', 'peers/peer_trouble.c', 'peers/peers.c',
+    'peers/refused_handshakes.c', 'peers/resolver.c',
+    'queue/id_table.c', 'queue/payload.c', 'queue/posts.c', 'queue/queue.c'), net_workarounds,
   include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,
   dependencies: [standard_dep, tls_dep, net_grpc_dep, threads_dep])
 net_dep = declare_dependency(link_with: net_lib, include_directories: daemon_inc,
