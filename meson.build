@@ -85,7 +85,6 @@ if not cc.has_function('dn_expand')
     language: 'c')
 endif
 xxhash_dep = dependency('libxxhash')
-sodium_dep = dependency('libsodium', kwargs: linking)
 nghttp2_dep = dependency('libnghttp2', version: '>=1.40', kwargs: linking)
 openssl_dep = dependency('openssl', version: '>=3.0', kwargs: linking)
 # The client library loads it when it is first needed (libchubby/transport/openssl.h).
@@ -105,6 +104,7 @@ if with_tool
 endif
 if with_daemon
   daemon_inc = include_directories('daemon')
+  sodium_dep = dependency('libsodium')
   sqlite_dep = dependency('sqlite3', version: '>=3.40')
   grpc_prefix = get_option('grpc_prefix')
   grpc_dirs = []
@@ -133,7 +133,7 @@ if with_daemon
 endif
 
 # Internal headers include the headers of these libraries, which may be outside /usr.
-foreach dep : [xxhash_dep, sodium_dep, openssl_dep] + (with_daemon ? [sqlite_dep] : [])
+foreach dep : [xxhash_dep, openssl_dep] + (with_daemon ? [sodium_dep, sqlite_dep] : [])
   add_project_dependencies(dep.partial_dependency(compile_args: true), language: 'c')
 endforeach
 # These two libraries consist of macros. Meson downloads them only if the system lacks them.

@@ -32,7 +32,7 @@
  *   lease         of a session: the time until which the master must not end it
  *   session clock runs only while the master lease holds; all leases, waits and lock-delays are
  *                 counted on it, so that a gap (stopped process, no majority) ends no session
- *   handle        a token (wire/handle.h); its number is in the session's table while it is open
+ *   handle        a token (access/handle.h); its number is in the session's table while it is open
  *
  * Invariants (checked by master_invariants)
  *   M1  every call is answered or forgotten (its client is gone) exactly once

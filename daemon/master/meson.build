@@ -2,7 +2,7 @@ master_lib = static_library('master',
   files(
     'applied.c', 'census.c', 'dispatch.c', 'due.c', 'failover.c', 'find.c', 'invariants.c',
     'master.c', 'methods.c', 'reachability.c', 'referrals.c', 'retries.c', 'takeover.c',
-    'access/access.c', 'access/acl_index.c', 'access/rights.c',
+    'access/access.c', 'access/acl_index.c', 'access/handle.c', 'access/rights.c',
     'cache/leases.c', 'cache/readers.c', 'cache/terms.c',
     'calls/audit.c', 'calls/callers.c', 'calls/hits.c', 'calls/order.c', 'calls/output.c',
     'calls/pending.c', 'calls/quota.c', 'calls/slow.c', 'calls/stamps.c', 'calls/storage_full.c',
@@ -24,6 +24,6 @@ master_lib = static_library('master',
     'sessions/lost_locks.c', 'sessions/marks.c', 'sessions/rollback.c', 'sessions/streams.c',
     'space/limits.c', 'space/usage.c',
     'watch/changes.c', 'watch/events.c', 'watch/watches.c'),
-  include_directories: [lib_inc, daemon_inc])
+  include_directories: [lib_inc, daemon_inc], dependencies: sodium_dep)
 master_dep = declare_dependency(link_with: master_lib, include_directories: daemon_inc,
-  dependencies: [cell_dep, wire_dep])
+  dependencies: [cell_dep, wire_dep, sodium_dep])

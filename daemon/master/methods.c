@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/path.h"
 
 #define SHOWN(b) (int)(b).size, (b).size > 0 ? (const char *)(b).data : ""

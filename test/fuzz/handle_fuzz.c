@@ -1,7 +1,7 @@
 /* Handle tokens: nothing but what was sealed with the key is a handle. */
 #include "fuzz.h"
 
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 static const uint8_t key[HANDLE_KEY_BYTES] = {7, 7, 7, 7};
 static const uint8_t other_key[HANDLE_KEY_BYTES] = {7, 7, 7, 8};

@@ -10,7 +10,7 @@ fuzz_targets = {
   'entry': [[codec_dep, fixtures['wire']], 20000],
   'fence_url': [[cli_parse_dep], 20000],
   'frame': [[codec_dep], 20000],
-  'handle': [[wire_dep], 20000],
+  'handle': [[master_dep], 20000],
   'http': [[http_parse_dep], 20000],
   'http2': [[chubby_client_dep], 20000],
   'import': [[import_tree_dep], 20000],
@@ -66,4 +66,5 @@ alias_target('fuzz', fuzz_exes)
 # Makes the corpora anew: build/test/fuzz/seed test/fuzz/corpus
 executable('seed', 'seed.c', 'seed_http2.c', 'seed_import.c', 'seed_machines.c', 'seed_messages.c', 'seed_zookeeper.c',
   include_directories: fuzz_inc, implicit_include_directories: false,
-  dependencies: [fixtures['transport'], codec_dep, store_dep, fixtures['wire'], zookeeper_dep])
+  dependencies: [fixtures['transport'], codec_dep, master_dep, store_dep, fixtures['wire'],
+    zookeeper_dep])

@@ -6,7 +6,7 @@
 
 #include "cell_help.h"
 #include "story.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/sequencer.h"
 
 #include <errno.h>

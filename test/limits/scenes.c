@@ -1,7 +1,7 @@
 #include "scenes.h"
 
 #include "master/access/access.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/path.h"
 
 #include <stdio.h>

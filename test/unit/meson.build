@@ -63,7 +63,7 @@ unit_tests = {
   },
   'wire': {
     'wait_graph': [wire_dep],
-    'path': [wire_dep],
+    'path': [master_dep],
     'quorum_rule': [wire_dep],
     'wire': [wire_dep, proto_dep],
     'wire_hostile': [wire_dep],

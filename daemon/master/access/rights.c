@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/path.h"
 
 #define ACL_BYTES_OF_A_STEP 64u

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/path.h"
 
 /* New claims leave half of a client's pending calls to the claims that it already has. */

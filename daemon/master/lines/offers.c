@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 #define STEPS_IN_A_TICK 4096
 #define ANSWER_STEPS INT64_C(16)

@@ -2,7 +2,7 @@
 #include "master/inspect/search.h"
 #include "master/requests/activity.h"
 #include "master/inspect/since.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/path.h"
 
 #include <stdlib.h>

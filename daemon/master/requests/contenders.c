@@ -4,7 +4,7 @@
  * that place, also if the party has left by then.
  */
 #include "master/requests/activity.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 #include <endian.h>
 

@@ -2,7 +2,7 @@
 #include "master/master_internal.h"
 #include "master/requests/history_search.h"
 #include "master/inspect/since.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 #define PAGE_MAX 256u
 #define RUNNING_MAX 256u

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/formats/recipe_nodes.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 #define ROWS_ENOUGH 256u
 #define HOLDERS_MAX 64u /* of one shared lock */

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 /* ---- acquire and wait ---------------------------------------------------------------------- */
 

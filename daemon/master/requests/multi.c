@@ -19,7 +19,7 @@
 
 #include "master/master_internal.h"
 #include "master/requests/offer.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/path.h"
 
 static bool is_guard(uint32_t kind)

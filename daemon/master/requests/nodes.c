@@ -6,7 +6,7 @@
 #include "master/requests/offer.h"
 #include "master/requests/open_lock.h"
 #include "master/requests/prune.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/path.h"
 
 /* WIRE_READ_DIR_LIMIT entries with the longest names fit. The bound is for the case that entries

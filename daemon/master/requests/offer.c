@@ -1,7 +1,7 @@
 #include "master/requests/offer.h"
 
 #include "master/master_internal.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 void offer_request(struct master *m, struct inbound *in)
 {

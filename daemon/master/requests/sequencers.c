@@ -1,6 +1,6 @@
 /* Sequencers (Chubby section 2.4): checks whether the grant of a sequencer is still held. */
 #include "master/master_internal.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/path.h"
 #include "wire/sequencer.h"
 

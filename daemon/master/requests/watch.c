@@ -1,7 +1,7 @@
 /* The requests of clients that watch nodes. */
 #include "master/master_internal.h"
 
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 /* ---- requests ------------------------------------------------------------------------------- */
 

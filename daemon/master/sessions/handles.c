@@ -12,7 +12,7 @@
  * uses one, it is rebuilt again.
  */
 #include "master/master_internal.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 static int compare_by_node(const struct open_handle *a, const struct open_handle *b)
 {

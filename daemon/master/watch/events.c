@@ -1,7 +1,7 @@
 /* What a change means to a watch, the events for one message, and the changes of an entry. */
 #include "master/master_internal.h"
 
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 /* Earlier events that are looked at for one with which a new one can be merged. */
 #define MERGE_LOOK_BACK 16u

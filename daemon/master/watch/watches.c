@@ -26,7 +26,7 @@
  */
 #include "master/master_internal.h"
 
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 /* The work of notifying is counted in looks at a change. Events and their names cost more. */
 #define WORK_OF_EVENT 16u

@@ -6,7 +6,7 @@
 #define CHUBBY_TEST_ACCESS_WORLD_H
 
 #include "master_fixture.h"
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 #define ADMINISTRATOR "spiffe://local/administrator/ann"
 #define DAEMON_UID 990

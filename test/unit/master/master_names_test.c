@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/sequencer.h"
 
 /* Property: whoever comes to the wrong cell is told which one this is, in words that can be shown;

@@ -1,5 +1,5 @@
 /* Names of nodes, sequencers and handles: one spelling each, and nothing forged. */
-#include "wire/handle.h"
+#include "master/access/handle.h"
 #include "wire/path.h"
 #include "wire/sequencer.h"
 

@@ -6,8 +6,8 @@
  * handle, and a new master can rebuild it. The MAC is a 16-byte keyed BLAKE2b (libsodium). The code
  * is pure.
  */
-#ifndef CHUBBY_WIRE_HANDLE_H
-#define CHUBBY_WIRE_HANDLE_H
+#ifndef CHUBBY_MASTER_HANDLE_H
+#define CHUBBY_MASTER_HANDLE_H
 
 #include "wire/message.h"
 

@@ -1,4 +1,4 @@
-#include "wire/handle.h"
+#include "master/access/handle.h"
 
 #include "base/check.h"
 
