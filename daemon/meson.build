@@ -1,5 +1,6 @@
 subdir('support')
 subdir('paxos')
+subdir('znode')
 subdir('cell')
 subdir('master')
 subdir('codec')

@@ -40,12 +40,12 @@
 #ifndef CHUBBY_CELL_CELL_H
 #define CHUBBY_CELL_CELL_H
 
-#include "base/abbreviation.h"
+#include "znode/abbreviation.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/ids.h"
 #include "base/time.h"
-#include "base/znode.h"
+#include "znode/znode.h"
 
 #define CELL_CONTENTS_MAX_BYTES ((size_t)256 << 10)
 #define CELL_PATH_MAX_BYTES 1024

@@ -15,4 +15,5 @@ cell_lib = static_library('cell',
     'znodes/guests.c', 'znodes/identities.c', 'znodes/locks.c', 'znodes/lookups.c',
     'znodes/nodes.c', 'znodes/parts.c', 'znodes/roots.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [xxhash_dep])
-cell_dep = declare_dependency(link_with: cell_lib, include_directories: daemon_inc, dependencies: base_dep)
+cell_dep = declare_dependency(link_with: cell_lib, include_directories: daemon_inc,
+  dependencies: [base_dep, znode_dep])

@@ -12,11 +12,10 @@ base_lib = static_library('base',
   files(
     'address.c', 'arena.c', 'bytes.c', 'check.c', 'clock.c', 'error.c', 'rng.c', 'table.c',
     'time.c', 'timers.c', 'units.c', 'utf8.c',
-    'formats/ini.c', 'formats/json.c', 'formats/packed_ops.c', 'formats/pem.c',
-    'formats/recipe_nodes.c', 'formats/saved_text.c',
+    'formats/ini.c', 'formats/json.c', 'formats/pem.c', 'formats/recipe_nodes.c',
+    'formats/saved_text.c',
     'os/complain.c', 'os/directory.c', 'os/fatal_signal.c', 'os/names.c', 'os/ordinary.c',
-    'os/place.c', 'os/service.c', 'os/tcp.c', 'os/thread.c',
-    'znodes/abbreviation.c', 'znodes/ip_range.c', 'znodes/znode.c'),
+    'os/place.c', 'os/service.c', 'os/tcp.c', 'os/thread.c'),
   include_directories: lib_inc, implicit_include_directories: false,
   dependencies: [xxhash_dep.partial_dependency(compile_args: true, includes: true)], pic: true)
 base_dep = declare_dependency(link_with: base_lib, include_directories: lib_inc)

@@ -93,7 +93,7 @@ static void write_rows(const struct cell *c, const char *name)
 /* A root at revision 2, and a guest at revision 3 that holds a lock and waits for it. */
 static void write_znodes(void)
 {
-	/* This packed operation creates /p (base/formats/packed_ops.h). */
+	/* This packed operation creates /p (znode/packed_ops.h). */
 	static const uint8_t packed[] = {ZNODE_CREATE, [6] = 2, [14] = '/', 'p'};
 	const struct znode_op ops[] = {
 		{.kind = ZNODE_CREATE, .path = bytes_of_text("/l"), .container = true},

@@ -1,7 +1,7 @@
 /* Rows about znodes and guests, as a gateway asks for them. */
 #include "rows.h"
 
-#include "base/formats/packed_ops.h"
+#include "znode/packed_ops.h"
 #include "wire/path.h"
 
 #include <stdio.h>

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/znodes/ip_range.h"
+#include "znode/ip_range.h"
 
 /* Real identities have a common beginning, and differ at their end. */
 static struct identity identity_of(struct bytes who)

@@ -9,7 +9,7 @@
 #include "cell/space/space.h"
 
 #include "base/check.h"
-#include "base/formats/packed_ops.h"
+#include "znode/packed_ops.h"
 
 #include <string.h>
 

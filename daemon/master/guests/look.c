@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "wire/guest_dump.h"
+#include "znode/guest_dump.h"
 
 /* Older gateways cannot decode larger contents, so those need a snapshot read. */
 #define LOOK_CONTENTS_MAX_BYTES 1024000

@@ -6,7 +6,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/formats/packed_ops.h"
+#include "znode/packed_ops.h"
 #include "zookeeper/import/progress.h"
 
 #define RENEW_EVERY_NS (1 * NS_PER_S)

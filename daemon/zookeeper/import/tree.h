@@ -9,7 +9,7 @@
 #ifndef CHUBBY_IMPORT_TREE_H
 #define CHUBBY_IMPORT_TREE_H
 
-#include "base/znode.h"
+#include "znode/znode.h"
 
 #define TREE_MAX_BYTES ((size_t)(SIZE_MAX > UINT32_MAX ? UINT64_C(4) << 30 : UINT64_C(1) << 30))
 #define TREE_ANSWER_MAX_BYTES ((size_t)16 << 20)

@@ -5,7 +5,7 @@
  */
 #include "zookeeper/protocol/zookeeper_internal.h"
 
-#include "base/formats/packed_ops.h"
+#include "znode/packed_ops.h"
 
 #define PART_BYTES ((size_t)256 << 10)
 

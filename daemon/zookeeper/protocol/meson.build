@@ -9,4 +9,4 @@ zookeeper_lib = static_library('zookeeper',
     'records/acl.c', 'records/records.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: wire_dep)
 zookeeper_dep = declare_dependency(link_with: zookeeper_lib, include_directories: [lib_inc, daemon_inc],
-  dependencies: [session_dep, sasl_dep])
+  dependencies: [session_dep, sasl_dep, znode_dep])

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "wire/guest_dump.h"
+#include "znode/guest_dump.h"
 
 /* Tools want a date behind the version. This is that of the protocol, ZooKeeper 3.8.0. */
 #define VERSION "3.8.0-chubby, built on 02/25/2022 08:49 UTC"

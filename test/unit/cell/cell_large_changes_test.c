@@ -1,7 +1,7 @@
 /* A Change in parts and the end of a guest are atomic, also across restarts and in a full cell. */
 #include "cell_fixture.h"
 
-#include "base/formats/packed_ops.h"
+#include "znode/packed_ops.h"
 
 #include <stdlib.h>
 #include <string.h>

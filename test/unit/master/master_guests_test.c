@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "access_world.h"
-#include "base/formats/packed_ops.h"
+#include "znode/packed_ops.h"
 #include "master/guests/outcomes.h"
 #include "wire/codec.h"
 

@@ -1,10 +1,10 @@
-/* Turns ZooKeeper's ACLs into the rights of base/znode.h, and back. */
+/* Turns ZooKeeper's ACLs into the rights of znode/znode.h, and back. */
 #include "zookeeper/protocol/records/records.h"
 
 #include <ctype.h>
 #include <string.h>
 
-#include "base/znodes/ip_range.h"
+#include "znode/ip_range.h"
 
 #define ENTRY_LEAST_BYTES 12
 #define WHO_MAX_BYTES 255

@@ -7,7 +7,7 @@
 #ifndef CHUBBY_ZOOKEEPER_RECORDS_H
 #define CHUBBY_ZOOKEEPER_RECORDS_H
 
-#include "base/znode.h"
+#include "znode/znode.h"
 
 enum zk_opcode {
 	ZK_CLOSE = -11,
@@ -109,7 +109,7 @@ void zk_split(struct bytes text, struct bytes *ret_before, struct bytes *ret_aft
 bool zk_rights_add(struct buffer *list, uint8_t bits, struct bytes scheme, struct bytes id);
 
 /*
- * Reads an ACL, and puts it into `ret_rights` in the form of base/znode.h: nothing for one that
+ * Reads an ACL, and puts it into `ret_rights` in the form of znode/znode.h: nothing for one that
  * gives everything to everybody. The scheme "auth" stands for those of `identities` that are
  * proved. INVALID_ACL for an empty list and for an entry that a gateway cannot judge, BAD_ARGUMENTS
  * beyond ZNODE_RIGHTS_MAX_BYTES. The whole list is read in any case.

@@ -3,8 +3,8 @@
  * has each guest as "0x" and its number, followed by the paths of its ephemeral nodes. A list that
  * was cut ends with GUEST_DUMP_CUT. An older master knows no such guest, and lists nothing.
  */
-#ifndef CHUBBY_WIRE_GUEST_DUMP_H
-#define CHUBBY_WIRE_GUEST_DUMP_H
+#ifndef CHUBBY_ZNODE_GUEST_DUMP_H
+#define CHUBBY_ZNODE_GUEST_DUMP_H
 
 #include <stddef.h>
 #include <stdint.h>

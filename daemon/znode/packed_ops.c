@@ -1,4 +1,4 @@
-#include "packed_ops.h"
+#include "znode/packed_ops.h"
 
 #include "base/check.h"
 

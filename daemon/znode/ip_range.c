@@ -1,9 +1,9 @@
-#include "base/znodes/ip_range.h"
+#include "znode/ip_range.h"
 
 #include <arpa/inet.h>
 #include <string.h>
 
-#include "base/znode.h"
+#include "znode/znode.h"
 
 static size_t size_before(struct bytes text, char sign)
 {

@@ -13,10 +13,10 @@
  *   4 bytes  size of the contents
  *   the path, the rights and the contents
  */
-#ifndef CHUBBY_BASE_PACKED_OPS_H
-#define CHUBBY_BASE_PACKED_OPS_H
+#ifndef CHUBBY_ZNODE_PACKED_OPS_H
+#define CHUBBY_ZNODE_PACKED_OPS_H
 
-#include "base/znode.h"
+#include "znode/znode.h"
 
 size_t packed_ops_bytes(const struct znode_op *ops, uint32_t count);
 /* `ret_packed` must have room for packed_ops_bytes(). */

@@ -5,10 +5,10 @@
  * gets "..." and 16 hexadecimal digits of its hash. Abbreviations are stored in the lock history,
  * so their form is a part of the data format.
  */
-#ifndef CHUBBY_BASE_ABBREVIATION_H
-#define CHUBBY_BASE_ABBREVIATION_H
+#ifndef CHUBBY_ZNODE_ABBREVIATION_H
+#define CHUBBY_ZNODE_ABBREVIATION_H
 
-#include "bytes.h"
+#include "base/bytes.h"
 
 #define ABBREVIATION_SUFFIX_BYTES 19
 

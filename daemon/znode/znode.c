@@ -1,6 +1,6 @@
-#include "base/znode.h"
+#include "znode/znode.h"
 
-#include "base/znodes/ip_range.h"
+#include "znode/ip_range.h"
 
 size_t znode_op_bytes(const struct znode_op *op)
 {

@@ -1,4 +1,4 @@
-#include "base/abbreviation.h"
+#include "znode/abbreviation.h"
 
 #include <string.h>
 
