@@ -34,7 +34,7 @@ board_lib = static_library('board', files(
     'replica/board/board_queues.c', 'replica/board/board_recipes.c', 'replica/board/board_slots.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [base_dep])
 board_dep = declare_dependency(link_with: board_lib, include_directories: [lib_inc, daemon_inc],
-  dependencies: [cell_dep, master_dep, wire_dep, threads_dep])
+  dependencies: [cell_dep, master_dep, admin_rules_dep, threads_dep])
 audit_dep = declare_dependency(link_with: audit_lib, include_directories: [lib_inc, daemon_inc],
   dependencies: [cell_dep, support_dep])
 

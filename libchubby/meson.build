@@ -1,18 +1,15 @@
 subdir('base')
 subdir('wire')
 subdir('session')
-if with_tool
-  subdir('pki')
-endif
 
 part_options = {'include_directories': lib_inc, 'implicit_include_directories': false,
   'dependencies': [wire_dep, nghttp2_dep, openssl_headers_dep, threads_dep], 'pic': true,
   'c_args': library_debug_args}
 chubby_transport = static_library('chubby_transport',
   files(
-    'transport/caller.c', 'transport/certificate_error.c', 'transport/connection.c',
-    'transport/credentials.c', 'transport/descriptors.c', 'transport/dial.c', 'transport/http2.c',
-    'transport/mux.c', 'transport/openssl.c', 'transport/question.c', 'transport/race.c',
+    'transport/certificate_error.c', 'transport/connection.c', 'transport/credentials.c',
+    'transport/descriptors.c', 'transport/dial.c', 'transport/http2.c', 'transport/mux.c',
+    'transport/openssl.c', 'transport/question.c', 'transport/race.c',
     'transport/shared_question.c', 'transport/standby.c', 'transport/tls.c',
     'transport/transport.c'),
   kwargs: part_options)
@@ -23,8 +20,6 @@ chubby_support = static_library('chubby_support',
     'support/route_refresh.c', 'support/server_list.c', 'support/session_file.c',
     'support/session_files.c', 'support/settings_file.c', 'support/signal_mask.c',
     'support/tls_choice.c'),
-  kwargs: part_options)
-chubby_admin = static_library('chubby_admin', 'admin/cell_init.c', 'admin/operator.c',
   kwargs: part_options)
 chubby_client = static_library('chubby_client',
   files(
@@ -46,11 +41,13 @@ chubby_client = static_library('chubby_client',
     'recipes/sha256.c', 'recipes/shard.c', 'recipes/shards.c', 'recipes/shards_gate.c',
     'recipes/shards_health.c', 'recipes/shards_join.c', 'recipes/steps.c'),
   kwargs: part_options)
-# The daemon makes only the operator's calls. The command line tool has sessions as well.
-chubby_admin_dep = declare_dependency(link_with: [chubby_admin, chubby_support, chubby_transport],
-  include_directories: lib_inc, dependencies: [wire_dep, nghttp2_dep, threads_dep])
-chubby_client_dep = declare_dependency(link_with: [chubby_client, session_lib],
-  dependencies: chubby_admin_dep)
+
+if with_tool
+  subdir('admin')
+  # The daemon makes only the operator's calls. The command line tool has sessions as well.
+  chubby_client_dep = declare_dependency(link_with: [chubby_client, session_lib],
+    dependencies: chubby_admin_dep)
+endif
 
 if not with_library
   subdir_done()

@@ -5,7 +5,7 @@
 #include <pthread.h>
 
 #include "common/cli.h"
-#include "wire/replicas/quorum.h"
+#include "admin/replicas/quorum.h"
 
 extern const struct command command_status, command_doctor, command_cell, command_member,
 	command_handover, command_upgrade, command_backup, command_pki, command_bench;
@@ -74,7 +74,7 @@ bool status_tells_removed(const struct asked asked[], uint32_t i);
 /* ---- status_quorum.c ------------------------------------------------------------------------ */
 
 /* The members of a cell, as the answers describe them. The sets are those of
- * wire/replicas/quorum.h. */
+ * admin/replicas/quorum.h. */
 struct status_quorum {
 	struct quorum_view view; /* in the order of the list in `known` */
 	/* These did not answer the tool, although `known` hears them. The view has its report. */

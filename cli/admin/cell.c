@@ -10,7 +10,7 @@
 #include "support/server_list.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "wire/replicas/cell_plan.h"
+#include "admin/replicas/cell_plan.h"
 
 #define INIT_TIMEOUT_DEFAULT_MS 60000
 

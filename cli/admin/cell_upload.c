@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "wire/replicas/cell_plan.h"
+#include "admin/replicas/cell_plan.h"
 
 /* A backup of any format ends with this word, 16 digits and a newline. */
 #define SEAL_WORD "seal "

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "pki/pki.h"
+#include "admin/pki/pki.h"
 
 static struct {
 	const char *authority, *out; /* directories; NULL: not given */

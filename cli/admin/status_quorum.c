@@ -1,4 +1,4 @@
-/* Describes the replicas to wire/replicas/quorum.h, from their status replies. What a replica says
+/* Describes the replicas to admin/replicas/quorum.h, from their status replies. What a replica says
  * about itself is newer than what others say about it. */
 #include "admin.h"
 

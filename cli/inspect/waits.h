@@ -4,7 +4,7 @@
 
 #include "inspect.h"
 #include "common/cli.h"
-#include "wire/deadlocks/wait_graph.h"
+#include "admin/deadlocks/wait_graph.h"
 
 /* One listing of the locks that have waiters. It owns all that it points to. */
 struct waits {

@@ -20,7 +20,7 @@
 #ifndef CHUBBY_BLANK_BLANK_H
 #define CHUBBY_BLANK_BLANK_H
 
-#include "wire/replicas/cell_plan.h"
+#include "admin/replicas/cell_plan.h"
 
 struct blank {
 	uint32_t format; /* the newest that this program writes; it is not stored */

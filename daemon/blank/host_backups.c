@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/utf8.h"
 #include "store/store.h"
-#include "wire/replicas/cell_plan.h"
+#include "admin/replicas/cell_plan.h"
 
 static int is_backup_name(const struct dirent *entry)
 {

@@ -14,7 +14,7 @@
 #include "base/os/complain.h"
 #include "config/config.h"
 #include "commands/dev_internal.h"
-#include "pki/pki.h"
+#include "admin/pki/pki.h"
 
 #define HOSTS "localhost,127.0.0.1,::1"
 

@@ -26,7 +26,7 @@
 #include "replica/common/clock_watch.h"
 #include "commands/commands.h"
 #include "master/master.h"
-#include "wire/replicas/cell_plan.h"
+#include "admin/replicas/cell_plan.h"
 #include "wire/path.h"
 
 #define PROGRAM "chubbyd restore"

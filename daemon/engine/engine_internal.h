@@ -26,7 +26,7 @@
  *   notice.c         problems that a person should look at
  *   health.c         whether this replica is healthy and ready
  *   diagnosis.c      whether the cell is committing, and why not
- *   quorum_view.c    the facts from which wire/replicas/quorum.h judges the quorum
+ *   quorum_view.c    the facts from which admin/replicas/quorum.h judges the quorum
  *   stop_wait.c      delays a shutdown while the quorum needs this replica
  */
 #ifndef CHUBBY_ENGINE_ENGINE_INTERNAL_H
@@ -40,7 +40,7 @@
 #include "engine/member_list.h"
 #include "engine/save_schedule.h"
 #include "engine/clock/wall_clock.h"
-#include "wire/replicas/quorum.h"
+#include "admin/replicas/quorum.h"
 
 #define GOSSIP_EVERY_NS (500 * NS_PER_MS)
 #define ENTRY_ARENA_MAX_BYTES ((size_t)4 << 20)

@@ -8,4 +8,4 @@ engine_lib = static_library('engine',
     'health/status.c', 'health/stop_wait.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: wire_dep)
 engine_dep = declare_dependency(link_with: engine_lib, include_directories: daemon_inc,
-  dependencies: [paxos_dep, cell_dep, master_dep, codec_dep])
+  dependencies: [paxos_dep, cell_dep, master_dep, codec_dep, admin_rules_dep])

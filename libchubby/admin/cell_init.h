@@ -14,7 +14,7 @@
 #ifndef CHUBBY_ADMIN_CELL_INIT_H
 #define CHUBBY_ADMIN_CELL_INIT_H
 
-#include "wire/replicas/cell_plan.h"
+#include "admin/replicas/cell_plan.h"
 
 /* The file in which a blank replica keeps its state. The messages name it. */
 #define CELL_INIT_FILE "new-cell"

@@ -15,7 +15,7 @@
 #include "support/error_report.h"
 #include "support/server_list.h"
 #include "support/tls_choice.h"
-#include "transport/caller.h"
+#include "admin/caller.h"
 
 /* Longest wait for one server while there are others. It doubles each time that the server has
  * used it up: a distant one needs several round trips for a connection, and one for its log. */

@@ -1,6 +1,11 @@
 /*
  * admin: the operator's calls, for the command line tool and the daemon. They are a static library
- * of their own, which is not installed and not a stable interface.
+ * of their own, which is not installed and not a stable interface. Nothing in this folder is part
+ * of libchubby.so. Its subfolders have the other code that only those two programs share:
+ *
+ *   deadlocks/   cycles in the graph of lock waits (pure)
+ *   pki/         creation of certificates
+ *   replicas/    the plan of a new cell, and the health of a quorum (pure)
  *
  * Calls with a `struct chubby_operator` need no session: each one finds a replica that answers.
  * `arena` holds what the reply points to. A call frees the previous contents of that arena, so an

@@ -1,9 +1,7 @@
 wire_lib = static_library('wire',
   files(
     'codec.c', 'fields_copy.c', 'fields_decode.c', 'fields_encode.c', 'lanes.c', 'message.c',
-    'parts.c', 'path.c', 'replies.c', 'requests.c', 'sequencer.c', 'status.c', 'trials.c',
-    'deadlocks/wait_cycles.c', 'deadlocks/wait_graph.c',
-    'replicas/cell_plan.c', 'replicas/quorum.c'),
+    'parts.c', 'path.c', 'replies.c', 'requests.c', 'sequencer.c', 'status.c', 'trials.c'),
   public_pb, status_pb[0],
   include_directories: [lib_inc, proto_inc], implicit_include_directories: false,
   dependencies: [nanopb_dep], pic: true)

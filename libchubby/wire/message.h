@@ -387,7 +387,7 @@ struct wire_planned_member {
 	struct bytes address, peer_address;
 };
 
-/* A cell that is to be made. wire/replicas/cell_plan.h checks it. */
+/* A cell that is to be made. admin/replicas/cell_plan.h checks it. */
 struct wire_plan {
 	struct bytes cell_id, handle_key;
 	int64_t created_unix_ms;

@@ -62,9 +62,9 @@ unit_tests = {
     'utf8': [base_dep],
   },
   'wire': {
-    'wait_graph': [wire_dep],
+    'wait_graph': [admin_rules_dep],
     'path': [master_dep],
-    'quorum_rule': [wire_dep],
+    'quorum_rule': [admin_rules_dep],
     'wire': [wire_dep, proto_dep],
     'wire_hostile': [wire_dep],
     'wire_lanes': [wire_dep],

@@ -1,4 +1,4 @@
-/* Describes the replicas to wire/replicas/quorum.h, from this replica's own state and from
+/* Describes the replicas to admin/replicas/quorum.h, from this replica's own state and from
  * gossip. */
 #include "engine_internal.h"
 

@@ -5,7 +5,7 @@
  *      ▲                                                │
  *      └──a voter fails, or a lower id claims too───────┘
  *
- * wire/replicas/quorum.h defines a healthy quorum.
+ * admin/replicas/quorum.h defines a healthy quorum.
  *
  * A claim is gossiped, and nobody counts on a replica that has claimed. A peer confirms with any
  * gossip that it sent after the claim began. Among replicas that stop concurrently, the last one to
@@ -30,7 +30,7 @@
 /* A peer's echo of this replica's clock may be ahead by this much, because clocks drift. */
 #define ECHO_ERROR_NS (50 * NS_PER_MS)
 
-/* The replicas as a stop sees them. The sets are those of wire/replicas/quorum.h. */
+/* The replicas as a stop sees them. The sets are those of admin/replicas/quorum.h. */
 struct tally {
 	struct quorum_view view; /* only a peer that has claimed a stop is `stopping` */
 	uint32_t unconfirmed;    /* have not gossiped since this replica's claim */

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/os/thread.h"
-#include "wire/deadlocks/wait_graph.h"
+#include "admin/deadlocks/wait_graph.h"
 
 /* The search of so many parties is shorter than a step of the board, and needs no thread. */
 #define PARTIES_WITHOUT_THREAD 1024u

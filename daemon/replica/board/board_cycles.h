@@ -1,6 +1,6 @@
 /*
  * Finds the deadlocks of a cell for the board, with the search of `chubby deadlocks`
- * (wire/deadlocks/wait_graph.h).
+ * (admin/deadlocks/wait_graph.h).
  *
  * The replica's thread copies the parties of the awaited locks, and makes a graph of them in small
  * steps. The search cannot pause, so a thread of its own searches a large graph.

@@ -10,7 +10,7 @@ init_mutated = custom_target('init-mutated', input: 'mutants.txt',
   command: [mutate, '@INPUT@', meson.project_source_root(), '@OUTDIR@', init_cores])
 sim_init_mutants_exe = executable('sim-init-mutants', 'main.c', init_mutated,
   objects: sim_init_exe.extract_objects(init_sources), c_args: '-DSIM_MUTANTS',
-  include_directories: [daemon_inc, include_directories('..')], dependencies: wire_dep)
+  include_directories: [daemon_inc, include_directories('..')], dependencies: admin_rules_dep)
 
 test('sim-init', sim_init_exe, args: sanitized ? '4000' : '12000', suite: ['sim', 'slow'], timeout: 120)
 test('sim-init-mutants', sim_init_mutants_exe, args: '10000', suite: ['sim', 'slow'], timeout: 300)

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/time.h"
-#include "wire/replicas/quorum.h"
+#include "admin/replicas/quorum.h"
 
 #define R(id) (1u << ((id)-1))
 

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "wire/deadlocks/wait_graph.h"
+#include "admin/deadlocks/wait_graph.h"
 
 #define GRAPHS 10000
 #define SESSIONS 10 /* their ids begin with 1 */

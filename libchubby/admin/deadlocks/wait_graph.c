@@ -1,5 +1,5 @@
 /* Makes the graph from holders and waiters. wait_cycles.c searches it. */
-#include "wire/deadlocks/wait_graph.h"
+#include "admin/deadlocks/wait_graph.h"
 
 #include "base/table.h"
 

@@ -1,4 +1,4 @@
-#include "pki/atomic_directory.h"
+#include "admin/pki/atomic_directory.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -4,8 +4,8 @@
 #ifndef CHUBBY_PKI_SUBJECT_H
 #define CHUBBY_PKI_SUBJECT_H
 
-#include "pki/certificate.h"
-#include "pki/pki.h"
+#include "admin/pki/certificate.h"
+#include "admin/pki/pki.h"
 
 /* INVALID_ARGUMENT with a sentence that the caller frees, and no names. The caller frees the names
  * otherwise. */

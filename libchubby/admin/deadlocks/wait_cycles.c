@@ -6,7 +6,7 @@
  * are ahead of it, the other one for the exclusive ones among them. Each leads to the party's
  * session, and to the same vertex of the party ahead. A waiter then needs one edge.
  */
-#include "wire/deadlocks/wait_graph.h"
+#include "admin/deadlocks/wait_graph.h"
 
 #include "base/check.h"
 

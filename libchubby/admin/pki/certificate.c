@@ -1,4 +1,4 @@
-#include "pki/certificate.h"
+#include "admin/pki/certificate.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>

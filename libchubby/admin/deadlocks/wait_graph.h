@@ -9,8 +9,8 @@
  * A probe is no party at all. A session that holds the lock itself, or is further ahead in the
  * queue, waits for no one there. This file does no I/O, and needs linear time and memory.
  */
-#ifndef CHUBBY_WIRE_WAIT_GRAPH_H
-#define CHUBBY_WIRE_WAIT_GRAPH_H
+#ifndef CHUBBY_ADMIN_WAIT_GRAPH_H
+#define CHUBBY_ADMIN_WAIT_GRAPH_H
 
 #include "wire/message.h"
 

@@ -1,4 +1,4 @@
-#include "wire/replicas/cell_plan.h"
+#include "admin/replicas/cell_plan.h"
 
 #include <string.h>
 

@@ -2,8 +2,8 @@
  * The plan of a new cell, checked and copied: what `chubby cell init` and blank replicas keep of a
  * struct wire_plan. daemon/blank/blank.h has the rule that uses it.
  */
-#ifndef CHUBBY_WIRE_CELL_PLAN_H
-#define CHUBBY_WIRE_CELL_PLAN_H
+#ifndef CHUBBY_ADMIN_CELL_PLAN_H
+#define CHUBBY_ADMIN_CELL_PLAN_H
 
 #include "wire/message.h"
 

@@ -1,4 +1,4 @@
-#include "wire/replicas/quorum.h"
+#include "admin/replicas/quorum.h"
 
 #include <stdio.h>
 #include <string.h>

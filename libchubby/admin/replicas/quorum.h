@@ -10,8 +10,8 @@
  *
  * Only availability depends on these rules. The module is pure.
  */
-#ifndef CHUBBY_WIRE_QUORUM_H
-#define CHUBBY_WIRE_QUORUM_H
+#ifndef CHUBBY_ADMIN_QUORUM_H
+#define CHUBBY_ADMIN_QUORUM_H
 
 #include <stdbool.h>
 #include <stdint.h>

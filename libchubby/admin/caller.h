@@ -2,8 +2,8 @@
  * caller: makes one call after the other to one server, for code without a session. It blocks the
  * calling thread, and has no thread of its own.
  */
-#ifndef CHUBBY_TRANSPORT_CALLER_H
-#define CHUBBY_TRANSPORT_CALLER_H
+#ifndef CHUBBY_ADMIN_CALLER_H
+#define CHUBBY_ADMIN_CALLER_H
 
 #include "wire/trials.h"
 

@@ -1,4 +1,4 @@
-#include "transport/caller.h"
+#include "admin/caller.h"
 
 #include <pthread.h>
 

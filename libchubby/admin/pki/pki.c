@@ -1,4 +1,4 @@
-#include "pki/pki.h"
+#include "admin/pki/pki.h"
 
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -9,9 +9,9 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/formats/pem.h"
-#include "pki/certificate.h"
-#include "pki/atomic_directory.h"
-#include "pki/subject.h"
+#include "admin/pki/certificate.h"
+#include "admin/pki/atomic_directory.h"
+#include "admin/pki/subject.h"
 #include "wire/path.h"
 
 #define URI_START "spiffe://"

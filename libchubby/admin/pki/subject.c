@@ -1,4 +1,4 @@
-#include "pki/subject.h"
+#include "admin/pki/subject.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
