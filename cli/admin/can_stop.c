@@ -1,5 +1,5 @@
-/* Asks admin/replicas/quorum.h whether replicas may stop, using status replies, which older versions
- * send too. A voter counts only if it answers for itself, since hearsay may be stale. */
+/* Asks admin/replicas/quorum.h whether replicas may stop, using status replies, which older
+ * versions send too. A voter counts only if it answers for itself, since hearsay may be stale. */
 #include <string.h>
 #include <time.h>
 

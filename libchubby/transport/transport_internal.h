@@ -12,7 +12,6 @@
  *   question.c           single requests
  *   shared_question.c    ... that several sessions ask at the same time
  *   mux.c                links, multiplexed over a stream that sessions share
- *   caller.c             calls that block, for code without a session
  *   descriptors.c        the descriptors that a forked child closes
  */
 #ifndef CHUBBY_TRANSPORT_TRANSPORT_INTERNAL_H

@@ -60,7 +60,7 @@ def musl_options(room):
     triplet = run("cc", "-print-multiarch").strip()
     for folder in "include", "own", "lib":
         os.mkdir(f"{room}/{folder}")
-    for pattern in ("nghttp2 openssl sodium* jansson*.h xxh*.h uthash.h utlist.h pb*.h nanopb/* "
+    for pattern in ("nghttp2 openssl jansson*.h xxh*.h uthash.h utlist.h pb*.h nanopb/* "
                     f"linux asm-generic {triplet}/asm").split():
         for path in glob.glob(f"/usr/include/{pattern}"):
             os.symlink(path, f"{room}/include/{os.path.basename(path)}")
