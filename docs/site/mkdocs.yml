@@ -126,6 +126,7 @@ nav:
       - docs/benchmarks.md
       - Development:
           - CONTRIBUTING.md
+          - libchubby/README.md
           - docs/debugging.md
           - docs/releasing.md
           - .github/SECURITY.md
