@@ -89,7 +89,7 @@ dependencies_advise() # GROUP...
 	missing=$(dependencies_missing "$@")
 	[ -n "$missing" ] || return 0
 	printf 'These dependencies are missing:\n  %s\n' "${missing//$'\n'/$'\n'  }"
-	printf 'Install them as "Build dependencies" in docs/install.md describes. Without root,\n'
+	printf 'Install them as "Build dependencies" in docs/building.md describes. Without root,\n'
 	printf 'put micromamba, mamba or conda in PATH, and run this command again.\n'
 } >&2
 

@@ -134,8 +134,7 @@ static void add_health(const struct web_snapshot *s, struct buffer *b)
 	      "responsive. Unlike `/healthz`, it stays 1 if the replica is "
 	      "partitioned or its disk hangs; `chubby_ready` is 0 in those cases.",
 	      s->healthy);
-	gauge(b, "ready",
-	      "1 while [`/readyz`](operations.md#load-balancers-probes-and-grpcurl) returns 200.",
+	gauge(b, "ready", "1 while [`/readyz`](probes.md) returns 200.",
 	      s->healthy && s->why_unready == NULL);
 	gauge(b, "is_master", "1 on the master.", s->master == s->replica);
 	gauge(b, "known_master",

@@ -250,7 +250,7 @@ static enum MHD_Result refuse_host_header(struct MHD_Connection *connection)
 	return respond(connection, MHD_HTTP_FORBIDDEN, "text/plain",
 		       "This page answers those who ask for localhost, or for an address in "
 		       "numbers.\nIf a proxy passed the request on, let it send the header \"Host: "
-		       "localhost\": see \"The status page\" in docs/operations.md\n");
+		       "localhost\": see docs/status-page.md\n");
 }
 
 static enum MHD_Result status(struct web *w, struct MHD_Connection *connection,

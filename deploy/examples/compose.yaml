@@ -5,7 +5,7 @@ name: chubby
 services:
   chubby:
     image: chubby:0.6.0
-    pull_policy: never  # Build the image first, as docs/install.md describes.
+    pull_policy: never  # Build the image first, as docs/containers.md describes.
     command: dev --data /var/lib/chubby --replicas 1 --http --zookeeper --insecure-publish
     ports:
       - 127.0.0.1:7401:7401  # clients

@@ -1,6 +1,6 @@
 """A pytest fixture that starts a development cell with Testcontainers, and a test that uses it.
 
-It needs a container engine with the image, the package chubby-lock (see docs/install.md), and
+It needs a container engine with the image, the package chubby-lock (docs/client-packages.md), and
 `pip install testcontainers pytest`.
 """
 from typing import Iterator

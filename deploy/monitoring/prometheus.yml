@@ -1,6 +1,6 @@
 # What Prometheus needs to know about a cell. Add it to your own file. The web ports are on loopback,
 # so Prometheus runs on the machine of the cell here, which deploy/quickstart makes.
-# docs/operations.md says how it reaches replicas on other machines.
+# docs/monitoring.md says how it reaches replicas on other machines.
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: chubby

@@ -36,7 +36,13 @@ nav:
       - Overview: README.md
       - Tour: docs/tour.md
       - Tutorial: docs/tutorial.md
-      - Installation: docs/install.md
+      - Installation:
+          - Production cell: docs/install.md
+          - docs/client-packages.md
+          - docs/packages.md
+          - docs/archive.md
+          - docs/containers.md
+          - docs/building.md
       - Consistency and guarantees: docs/semantics.md
       - Glossary: docs/glossary.md
       - Changelog: CHANGELOG.md
@@ -89,6 +95,10 @@ nav:
       - docs/backup.md
       - docs/capacity.md
       - docs/upgrades.md
+      - docs/restarts.md
+      - docs/probes.md
+      - docs/monitoring.md
+      - docs/status-page.md
       - docs/alerts.md
       - docs/metrics.md
       - Kubernetes:

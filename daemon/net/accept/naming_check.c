@@ -143,7 +143,7 @@ enum error connection_naming_check(enum connection_naming *ret_naming, char **re
 		*ret_trouble = mem_format(
 			"cannot identify TLS or UNIX socket clients, because this gRPC (core %s) "
 			"reported the unexpected name \"%s\" for a test connection: use a gRPC "
-			"version that docs/install.md lists as supported",
+			"version that docs/building.md lists as supported",
 			grpc_version_string(), t.seen);
 		e = ERROR_UNAVAILABLE;
 	}

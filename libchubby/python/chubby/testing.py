@@ -48,7 +48,7 @@ class Cell:
         program = shutil.which(wanted)
         if program is None:
             raise FileNotFoundError(f"The program {wanted!r} was not found. Put chubbyd in PATH, "
-                                    "or set CHUBBYD to its path. The archive in docs/install.md "
+                                    "or set CHUBBYD to its path. The archive in docs/archive.md "
                                     "needs no installation.")
         with contextlib.ExitStack() as stack:
             room = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="chubby-")))

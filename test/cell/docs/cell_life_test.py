@@ -67,6 +67,9 @@ def life():
                   "chubby put /ls/berlin/billing/data kept")
         follow(world, "install.md", "Prepare the cell for production")
         await_members(world, [1, 2, 3])
+        settings = re.findall(r"(?m)^([\w-]+) =",
+                              world.run("ssh root@10.0.0.1 cat /etc/chubby/chubbyd.conf"))
+        assert "tls-web" in settings and len(settings) == len(set(settings)), settings
         assert findings(world, "access") == ["note"], "the nodes of shop are still open"
 
         assert "ready\n" in follow(world, "teams.md", "Create the certificate, directory and quota")

@@ -49,7 +49,8 @@ def wait_listening(process, port):
 @case
 def container():
     """the container's command accepts an empty volume, and serves its cell again after a restart"""
-    words = command("install.md", "podman run .*--network host")
+    words = command("containers.md", "podman run .*--network host")
+    assert words[words.index("--restart") + 1] == "always"
     volumes = tuple(words[i + 1].split(":")[1] for i, word in enumerate(words) if word == "-v")
     with tempfile.TemporaryDirectory() as root:
         arguments = [root + word if word.startswith(volumes) else word

@@ -59,12 +59,20 @@ def tables() -> None:
 def cited_sections():
     """docs/operations.md leads on from what messages and the alerts of older releases cite"""
     page = read("docs", "operations.md")
-    for name, _, _ in alerts():
-        assert f'<a id="{name.lower()}"></a>[{name}](alerts.md#{name.lower()})' in page, name
+    row, = re.findall(r"(?m)^.*\| \[Alert runbooks\]\(alerts.md\) \|$", page)
+    # Since 0.5.0, alerts cite docs/alerts.md.
+    for name in ("backupfails", "busymachine", "certificateends", "clientslimited", "clockrunsaway",
+                 "clockwrong", "damagedfiles", "diskfull", "fewdescriptors", "gatewaydown",
+                 "gatewayfull", "lockslost", "masterchanges", "nogateway", "nomaster",
+                 "noredundancy", "replicaailing", "replicabehind", "replicadown", "slowdisk",
+                 "statesdiffer"):
+        assert f'<a id="chubby{name}"></a>' in row, name
     for title in ("When the majority is gone for ever", "Too many disks are lost", "Diverged logs",
-                  "Replicas far apart", "An old disk is back"):
+                  "Replicas far apart", "An old disk is back", "The status page"):
         assert f'("{title}") | [' in page, title
-    assert "\n### The status page\n" in page
+    for anchor in "monitoring", "load-balancers-probes-and-grpcurl":
+        assert f'<a id="{anchor}"></a>' in page, anchor
+    assert "\n## Stop a replica safely\n" in page
 
 
 @case

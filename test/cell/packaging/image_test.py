@@ -143,7 +143,7 @@ def archive(b):
 
 def laptop_command():
     """Returns the published port and the arguments of the entry point, as the manual has them."""
-    with open(f"{cells.TOP}/docs/install.md", encoding="utf-8") as f:
+    with open(f"{cells.TOP}/docs/containers.md", encoding="utf-8") as f:
         line = re.search(r"(?m)^podman run .* dev .*", f.read().replace("\\\n", ""))[0]
     words = shlex.split(line, comments=True)
     return words[words.index("-p") + 1].split(":")[-1], words[words.index("dev"):]

@@ -246,7 +246,7 @@ def newer(world):
 
 def keeps_settings():
     """The option for that, which the page names."""
-    with open(f"{TOP}/docs/install.md", encoding="utf-8") as f:
+    with open(f"{TOP}/docs/packages.md", encoding="utf-8") as f:
         return re.search(r"(?m)^apt-get install -y (-o \S+) \./chubby_VERSION", f.read()).group(1)
 
 
@@ -410,7 +410,7 @@ def upgrade():
 def python():
     """with the packages that the page names, Debian's Python takes a lock; a removal leaves
     nothing that could be imported"""
-    with open(f"{TOP}/docs/install.md", encoding="utf-8") as f:
+    with open(f"{TOP}/docs/client-packages.md", encoding="utf-8") as f:
         WORLD.on(DESK, re.search(r"(?m)^apt-get install .*python3-chubby_.*$", f.read()).group())
     said = WORLD.on(DESK, f"python3 - <<'END'\n{PYTHON_PROGRAM}END")
     assert said.split() == ["/usr/lib/python3/dist-packages/chubby/__init__.py", "True", "True"]

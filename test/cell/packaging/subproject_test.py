@@ -1,4 +1,4 @@
-"""The library alone, by docs/install.md, from a git repository of this tree: as a part of another
+"""The library alone, by docs/building.md, from a git repository of this tree: as a part of another
 project, built by meson on a machine that has neither gRPC nor what else the daemon needs; and in
 another directory than the last installation."""
 import glob
@@ -68,9 +68,9 @@ def write(path: str, text: str) -> None:
 
 
 def page(section: str, language: str) -> str:
-    """The first block in this language of a section of docs/install.md."""
-    with open(os.path.join(TOP, "docs", "install.md"), encoding="utf-8") as f:
-        text = f.read().split(f"### {section}\n", 1)[1]
+    """The first block in this language of a section of docs/building.md."""
+    with open(os.path.join(TOP, "docs", "building.md"), encoding="utf-8") as f:
+        text = f.read().split(f"## {section}\n", 1)[1]
     return re.search(rf"(?ms)^```{language}\n(.*?)^```", text)[1]
 
 

@@ -3,6 +3,7 @@ whose certificates and authorities are replaced.
 
 The machines are addresses and directories in a network of this test's own; ssh and scp lead there.
 """
+import contextlib
 import os
 import re
 import shutil
@@ -68,6 +69,14 @@ class Desk:
             except OSError:
                 pass  # it ended just now, or is not ours
 
+    def replica(self, number):
+        """Returns the process ID of a replica, or None while it is not running."""
+        for pid in self.daemons():
+            with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb") as f:
+                if f"127.0.1.{number}:7401".encode() in f.read().split(b"\0"):
+                    return pid
+        return None
+
     def __exit__(self, kind, *_):
         for pid in self.daemons():
             os.kill(pid, signal.SIGTERM)
@@ -111,6 +120,11 @@ def page():
         # Two replicas serve. The third one may still be starting.
         cells.wait_for("all replicas to take part",
                        lambda: "tolerates 1 more failure" in d.run("chubby status"))
+        killed = d.replica(3)
+        os.kill(killed, signal.SIGKILL)
+        cells.wait_for("the killed replica to restart", lambda: d.replica(3) not in (None, killed))
+        cells.wait_for("the restarted replica to take part",
+                       lambda: "tolerates 1 more failure" in d.run("chubby status || true"))
         d.run(client)
         holder = d.holder()
         try:

@@ -3,7 +3,7 @@
 # of the manual. They expect the job `chubby` as deploy/monitoring/prometheus.yml has it: all replicas
 # of a cell have its name in the label `cell`. So have its gateways, in the job `chubby-gateway`.
 # With service discovery, a lost target is absent rather than down. The optional recording rule
-# chubby:targets:expected says how many there should be; see docs/operations.md#monitoring.
+# chubby:targets:expected says how many there should be; see docs/monitoring.md.
 # severity: page = wake somebody; ticket = somebody looks on the next day.
 groups:
   - name: chubby
