@@ -9,6 +9,13 @@
   <packaging>pom</packaging>
   <description>The clients of the chubby lock service for Java</description>
 
+  <licenses>
+    <license>
+      <name>Apache-2.0</name>
+      <url>https://www.apache.org/licenses/LICENSE-2.0.txt</url>
+    </license>
+  </licenses>
+
   <modules>
     <module>client</module>
     <module>shedlock-core</module>
@@ -46,6 +53,22 @@
 
   <build>
     <directory>${chubby.output}</directory>
+    <!-- Notices get a directory of their own, so that they cannot replace an application's. -->
+    <resources>
+      <resource>
+        <directory>src/main/resources</directory>
+      </resource>
+      <resource>
+        <directory>src/main/legal</directory>
+        <targetPath>META-INF/${project.artifactId}</targetPath>
+        <filtering>true</filtering>
+      </resource>
+      <resource>
+        <directory>../../..</directory>
+        <includes><include>LICENSE</include></includes>
+        <targetPath>META-INF/${project.artifactId}</targetPath>
+      </resource>
+    </resources>
     <plugins>
       <plugin>
         <artifactId>maven-resources-plugin</artifactId>
@@ -82,6 +105,24 @@
             </manifestEntries>
           </archive>
         </configuration>
+      </plugin>
+      <plugin>
+        <artifactId>maven-source-plugin</artifactId>
+        <version>3.2.1</version>
+        <executions>
+          <execution>
+            <goals><goal>jar-no-fork</goal></goals>
+            <configuration>
+              <!-- javac would find the sources in a class path such as target/*. -->
+              <outputDirectory>${project.build.directory}/sources</outputDirectory>
+              <!-- These describe libraries that only the binary jar contains. -->
+              <excludes>
+                <exclude>NOTICE.txt</exclude>
+                <exclude>LICENSE.*.txt</exclude>
+              </excludes>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
       <plugin>
         <artifactId>maven-install-plugin</artifactId>

@@ -11,6 +11,7 @@ import tempfile
 import urllib.request
 import zipfile
 from pathlib import Path
+from xml.etree import ElementTree
 
 from lib import cases, java, ports
 from lib import cell as cells
@@ -102,6 +103,32 @@ def contents():
     libraries = set(re.findall(r"chubby/internal/(?:io|com/google)/(\w+)/", "\n".join(names)))
     assert libraries == {"grpc", "perfmark", "protobuf", "gson", "common", "thirdparty"}, \
         f"the jar now contains {libraries}: update NOTICE.txt and this list"
+
+
+@case
+def sources_and_license():
+    """each module has a source jar, and both of its jars contain the license"""
+    for module in "client", "shedlock", "spring-boot":
+        binary = Path(java.class_path(module)[1])
+        sources = binary.parent / "sources" / f"{binary.stem}-sources.jar"
+        for file in binary, sources:
+            with zipfile.ZipFile(file) as archive:
+                text = archive.read(f"META-INF/chubby-{module}/LICENSE")
+            assert text == Path(cells.TOP, "LICENSE").read_bytes(), file
+        top = Path(cells.TOP, "libchubby/java", module, "src/main/java")
+        expected = {str(path.relative_to(top)) for path in top.rglob("*.java")}
+        with zipfile.ZipFile(sources) as archive:
+            assert expected and expected <= set(archive.namelist()), sources
+
+
+@case
+def declared_license():
+    """each published POM declares the license, although it has no parent"""
+    with tempfile.TemporaryDirectory() as room, java.alone():
+        java.maven(cells.TOP, room, "flatten:flatten@default")
+        names = [ElementTree.parse(pom).findtext("{*}licenses/{*}license/{*}name")
+                 for pom in Path(room).glob("*/.flattened-pom.xml")]
+    assert names == ["Apache-2.0"] * 5, names
 
 
 @case

@@ -59,13 +59,6 @@
         <version>1.7.1</version>
       </extension>
     </extensions>
-    <resources>
-      <resource>
-        <directory>src/main/legal</directory>
-        <targetPath>META-INF/chubby-client</targetPath>
-        <filtering>true</filtering>
-      </resource>
-    </resources>
     <plugins>
       <!-- Each build generates the messages from proto/, so they cannot be out of date. They get a
            package of their own, because a program may generate chubby.v1 itself. -->
