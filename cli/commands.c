@@ -96,6 +96,10 @@ int command_unknown(const char *name)
 		say("`chubby release` ends your claim; `chubby revoke` takes a lock away");
 		return EXIT_USAGE;
 	}
+	if (strcmp(name, "get") == 0) {
+		say("there is no command \"get\": `chubby cat` prints a file's contents");
+		return EXIT_USAGE;
+	}
 	for (size_t i = 0; i < COMMAND_COUNT; i++)
 		names[i] = commands[i]->name;
 	suggestions_format(found, suggest(name, names, COMMAND_COUNT, found), "", meant,
@@ -134,7 +138,11 @@ void print_overview(FILE *f)
 	const char *group = "";
 	size_t columns;
 
-	fputs("usage: chubby COMMAND [OPTION…] [ARGUMENT…]\n", f);
+	fputs("usage: chubby COMMAND [OPTION…] [ARGUMENT…]\n"
+	      "\n"
+	      "Example: chubby lock /ls/local/job -- echo alone\n"
+	      "This waits for the lock, runs the command, and releases the lock.\n",
+	      f);
 	for (size_t i = 0; i < COMMAND_COUNT; i++) {
 		if (strcmp(group, commands[i]->group) != 0)
 			fprintf(f, "\n%s\n", commands[i]->group);

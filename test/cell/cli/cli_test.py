@@ -52,6 +52,8 @@ def running(c, *options):
 def usage(c):
     """words that are not understood: status 64, what is wrong, and the nearest that is right"""
     refused(c, 64, "lokc", says='there is no command "lokc"; did you mean lock?')
+    for word, meant in ("unlock", "release"), ("unlock", "revoke"), ("get", "cat"):
+        refused(c, 64, word, PATH, says=f"`chubby {meant}`")
     refused(c, 64, "sess", says="session")
     refused(c, 64, "zebra", says="`chubby help` lists them")
     r = refused(c, 64, "lock", "--tri", PATH, says="did you mean --try?")
@@ -87,6 +89,14 @@ def usage(c):
         r = subprocess.run([cells.CHUBBYD, command, "--nonsense"], capture_output=True, text=True,
                            timeout=30, check=False)
         assert r.returncode == 64 and r.stderr.startswith(f"chubbyd {command}: "), r
+
+
+@case
+def help_example(c):
+    """--help begins with an example that works"""
+    label, program, *arguments = c.chubby("--help").stdout.splitlines()[2].split()
+    assert (label, program) == ("Example:", "chubby")
+    assert c.chubby(*arguments).stdout == "alone\n"
 
 
 @case
