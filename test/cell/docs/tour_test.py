@@ -1,12 +1,15 @@
 """The commands of README.md and docs/tour.md, typed into one shell. What they print must have the
 form that the page shows."""
+import json
 import os
 import queue
 import re
 import shlex
 import socket
 import subprocess
+import tempfile
 import threading
+from pathlib import Path
 
 from lib import cases
 from lib import cell as cells
@@ -35,9 +38,9 @@ def form(line):
 
 
 class Shell:
-    def __init__(self, env):
+    def __init__(self, env, cwd):
         statuses, writer = os.pipe()
-        self.process = subprocess.Popen(["bash"], env=env, cwd=TOP, text=True, pass_fds=[writer],
+        self.process = subprocess.Popen(["bash"], env=env, cwd=cwd, text=True, pass_fds=[writer],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         stderr=subprocess.STDOUT)
         os.close(writer)
@@ -64,12 +67,12 @@ class Shell:
         return status, said
 
 
-def follow(page, at_least):
+def follow(page, at_least, cwd=TOP, adapt=lambda command: command):
     commands = list(steps(page))
     assert len(commands) >= at_least, commands
     with cells.Cell() as c:
         examples = os.path.join(cells.BUILD, "libchubby", "examples")
-        shell = Shell(dict(c.env, TZ="UTC", PATH=f"{examples}:{os.environ['PATH']}"))
+        shell = Shell(dict(c.env, TZ="UTC", PATH=f"{examples}:{os.environ['PATH']}"), cwd)
         tokens = {}  # those of this cell, by those of the page
         for command, shown in [*commands, ("echo end", ["end"])]:
             if command.startswith("python3") and cells.has_sanitizers():
@@ -79,7 +82,7 @@ def follow(page, at_least):
             typed = command.replace(STATE, shlex.quote(c.data))
             typed = typed.replace("$PWD/build", shlex.quote(cells.BUILD))
             typed = re.sub(r"\d{16}", lambda token: tokens[token[0]], typed)
-            status, said = shell.type(typed, len(shown))
+            status, said = shell.type(adapt(typed), len(shown))
             # Which replica is master differs between runs.
             order = sorted if command == "chubby status" else list
             assert status == 0 and order(map(form, said)) == order(map(form, shown)), \
@@ -88,15 +91,32 @@ def follow(page, at_least):
                           for ours, theirs in zip(shown, said) if ours.startswith("token "))
 
 
+def as_reader(command):
+    """Adds what the README's reader does between its commands, and stricter checks."""
+    if command.startswith("cc "):
+        options = json.loads(Path(cells.BUILD, "meson-info/intro-buildoptions.json").read_bytes())
+        names, = (option["value"] for option in options if option["name"] == "b_sanitize")
+        if cells.has_sanitizers():
+            command += " -fsanitize=" + (names if isinstance(names, str) else ",".join(names))
+        return f"{command} -Wall -Wextra -Werror"
+    if command == "./job":  # It runs in its own terminal.
+        return "exec {keyboard}> >(./job); job=$!"
+    if command.endswith("echo new"):  # The reader presses Enter there.
+        return f"echo >&$keyboard && wait $job && {command}"
+    if command.endswith("echo stale"):
+        return f"{command}; test $? = 3"
+    return command
+
+
 @case
 def readme():
-    """the commands of the README succeed, and print what it shows"""
-    follow("README.md", 6)
-    with open(os.path.join(TOP, "README.md"), encoding="utf-8") as f:
-        fragment, program = re.findall(r"```(?:c|python)\n(.*?)```", f.read(), re.S)
-    with open(os.path.join(TOP, "docs/tour.md"), encoding="utf-8") as f:
-        assert fragment in f.read(), "examples_test.py compiles only the tour's C fragment"
-    assert any(program in command for command, _ in steps("docs/tour.md")), "the tour must run it"
+    """the README's C program and commands work, and print what it shows"""
+    program, = re.findall(r"```c\n(.*?)```", Path(TOP, "README.md").read_text("utf-8"), re.S)
+    with tempfile.TemporaryDirectory() as clone:
+        Path(clone, "job.c").write_text(program, "utf-8")
+        Path(clone, "libchubby").symlink_to(Path(TOP, "libchubby").resolve())
+        Path(clone, "build").symlink_to(Path(cells.BUILD).resolve())
+        follow("README.md", 12, clone, as_reader)
 
 
 @case
