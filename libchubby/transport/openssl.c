@@ -2,8 +2,10 @@
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -11,6 +13,7 @@
 
 #define TEXT_OF(x) #x
 #define LIBRARY(version) "libssl.so." TEXT_OF(version)
+#define CRYPTO_LIBRARY(version) "libcrypto.so." TEXT_OF(version)
 #define NAME(major) "OpenSSL " TEXT_OF(major)
 /* Longest wait until no thread is inside OpenSSL. Only a signal handler that ends the program
  * from there takes longer. */
@@ -107,11 +110,35 @@ static int preference(void)
 	return 0;
 }
 
+/* If the program has loaded a libcrypto, every libssl must use that copy. The libssl in our search
+ * path may be too new for it, so this opens the libssl in the directory of that libcrypto. */
+static void *open_beside_libcrypto(int flags)
+{
+	void *crypto = dlopen(CRYPTO_LIBRARY(OPENSSL_SHLIB_VERSION), RTLD_LAZY | RTLD_NOLOAD);
+	const char *slash = NULL;
+	void *library = NULL;
+	char path[PATH_MAX];
+	Dl_info found;
+
+	if (crypto == NULL)
+		return NULL;
+	if (dladdr(dlsym(crypto, "OPENSSL_init_crypto"), &found) != 0)
+		slash = strrchr(found.dli_fname, '/');
+	if (slash != NULL &&
+	    snprintf(path, sizeof(path), "%.*s/" LIBRARY(OPENSSL_SHLIB_VERSION),
+		     (int)(slash - found.dli_fname), found.dli_fname) < (int)sizeof(path))
+		library = dlopen(path, flags);
+	dlclose(crypto);
+	return library;
+}
+
 static bool functions_find(void)
 {
-	void *library = dlopen(LIBRARY(OPENSSL_SHLIB_VERSION),
-			       RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE | preference());
+	int flags = RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE | preference();
+	void *library = dlopen(LIBRARY(OPENSSL_SHLIB_VERSION), flags);
 
+	if (library == NULL)
+		library = open_beside_libcrypto(flags);
 #define TAKE(name) &&take(library, #name, &openssl.name)
 	return library != NULL OPENSSL_FUNCTIONS(TAKE);
 #undef TAKE

@@ -1,7 +1,9 @@
 """The package in its process: forks, signals, exits, threads and descriptors."""
+import os
 import random
 import re
 import signal
+import subprocess
 import sys
 import tempfile
 
@@ -10,6 +12,7 @@ import chubby
 from world import LONG, ended, path, python, together, wait_for
 
 from lib import cases, ports
+from lib import cell as cells
 from lib.cases import case
 
 cases.share(world.running)
@@ -259,6 +262,19 @@ def exits():
 def leaks():
     """closed clients leave no thread, descriptor or callback behind"""
     ended(python(LEAKS, path(), "50" if LONG else "4"))
+
+
+@case
+def newer_libssl():
+    """TLS works if the first libssl in the search path is too new for the loaded libcrypto"""
+    program = ("import ctypes, chubby; ctypes.CDLL('libcrypto.so.3')\n"
+               "with chubby.Client() as client, client.lock('/ls/local/job'): pass")
+    with cells.Cell(1, tls=True) as c, tempfile.TemporaryDirectory() as room:
+        subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", f"{room}/libssl.so.3", "-"],
+                       input=b"void newer(void); void call(void) { newer(); }", check=True)
+        env = {**os.environ, **c.env, "LD_LIBRARY_PATH": room,
+               "PYTHONPATH": os.path.dirname(chubby.__path__[0])}
+        subprocess.run([sys.executable, "-c", program], env=env, timeout=120, check=True)
 
 
 @case
