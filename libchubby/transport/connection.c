@@ -71,7 +71,7 @@ void connection_free(struct connection *c)
 		LL_DELETE2(t->due, c, next_due);
 	DL_DELETE2(*c->list, c, previous, next);
 	http2_free(c->http2);
-	tls_free(c->tls);
+	tls_destroy(c->tls);
 	buffer_release(&c->unsent);
 	told_release(&c->told);
 	free(c->tls_directory);

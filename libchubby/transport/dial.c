@@ -92,7 +92,7 @@ struct dial *dial_new(struct connection *c, int64_t now_ns)
 static void attempt_end(struct transport *t, struct attempt *a)
 {
 	source_remove(t, &a->source, false);
-	tls_free(a->tls);
+	tls_destroy(a->tls);
 	a->tls = NULL;
 }
 

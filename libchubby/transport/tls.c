@@ -180,11 +180,11 @@ struct tls *tls_new(const char *directory, const char *host, struct buffer *out,
 	openssl_leave();
 	if (begun)
 		return t;
-	tls_free(t);
+	tls_destroy(t);
 	return NULL;
 }
 
-void tls_free(struct tls *t)
+void tls_destroy(struct tls *t)
 {
 	if (t == NULL)
 		return;

@@ -23,12 +23,13 @@ enum tls_result {
 };
 
 /* Makes the TLS of a client with the files in `directory`, for the server at `host`, a name or
- * an address. Its first bytes are appended to `out`, which is borrowed until tls_free() or
+ * an address. Its first bytes are appended to `out`, which is borrowed until tls_destroy() or
  * tls_send_to(). NULL: `trouble` is a sentence about the files. */
 struct tls *tls_new(const char *directory, const char *host, struct buffer *out,
 		    char trouble[TLS_TROUBLE_BYTES]);
 /* NULL is allowed. */
-void tls_free(struct tls *t);
+/* The usual name, tls_free, would collide with a function in the static library of OpenSSL. */
+void tls_destroy(struct tls *t);
 void tls_send_to(struct tls *t, struct buffer *out);
 
 /* Takes bytes of the server, which are borrowed until tls_take() has returned MORE or FAILED. */

@@ -270,6 +270,7 @@ cell_tests = [
   ['image',            'builds nightly', 900, 'told'],
   ['pip',              'builds nightly', 600, ''],
   ['pip-compiles',     'builds',  600, '', 'pip compiles_library'],
+  ['wheel',            'builds nightly', 1200, ''],
   ['ports',            'builds nightly', 900, ''],
   ['releases',         'builds',  900, '', 'releases --release previous'],
   ['releases-252e475', 'builds nightly', 900, '', 'releases earlier --release 252e475'],

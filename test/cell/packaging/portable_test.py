@@ -36,7 +36,7 @@ with chubby.testing.Cell(3, tls=True) as cell, cell.client().lock("/ls/local/job
                          check=True, capture_output=True, text=True).stdout
     assert str(hold.token) in who, who
 with open("/proc/self/maps") as maps:
-    assert "chubby_lock.libs/libssl" in maps.read()
+    assert "/home/packages/chubby/libchubby.so.0" in maps.read()
 print(subprocess.check_output(["chubbyd", "version", "--verbose"], text=True))
 """
 
