@@ -1,7 +1,6 @@
 """Compiles libchubby for the build backend, if pip installs the package from source."""
 from __future__ import annotations
 
-import ctypes
 import os
 import re
 import subprocess
@@ -20,6 +19,12 @@ SOURCE_PATTERNS = (
 BUILD = """
 . deploy/dependencies.sh
 missing=$(dependencies_missing library)
+# The private environment of deploy/quickstart also serves if another version has created it.
+if [ -n "$missing" ] && [ -e "$ENVIRONMENT/.complete" ]; then
+    use_environment
+    . deploy/dependencies.sh  # Its checks depend on the variables that have just changed.
+    missing=$(dependencies_missing library)
+fi
 [ -z "$missing" ] || { printf 'These dependencies are missing:\\n%s\\n' "$missing"; exit 1; }
 use_present
 meson setup -Dparts=library -Ddebug=false -Dc_link_args=-s "$@" build || exit
@@ -30,18 +35,6 @@ LOG_LINES_KEPT = 20
 
 class BuildError(Exception):
     """The library cannot be compiled on this machine. The message gives the reason."""
-
-
-def is_provided(version: str) -> bool:
-    """Whether the user has chosen a library, or the system has this version or a later one."""
-    if os.environ.get("CHUBBY_LIBRARY"):
-        return True
-    try:
-        installed = ctypes.CDLL(SONAME).chubby_version
-    except OSError:
-        return False
-    installed.restype = ctypes.c_char_p
-    return [*map(int, installed().split(b"."))] >= [*map(int, version.split("."))]
 
 
 def sources(top: Path) -> dict[str, bytes]:

@@ -5,7 +5,8 @@ usage: python3 build_package.py DIR
        python3 build_package.py --library FILE --notices FILE DIR
            writes only a wheel, which contains this libchubby and these licence notices
 
-Under pip, the wheel gets a newly compiled C library, unless the machine already provides one.
+Under pip, the wheel gets a newly compiled C library even if the machine already provides one,
+because pip caches the wheel and installs it again in other environments.
 
 It uses the standard library alone, because pip would have to download any other backend. The same
 sources give the same bytes: no time, owner or file mode of this machine gets into an archive.
@@ -127,11 +128,9 @@ def _with_library(library: bytes, notices: Path) -> Files:
 def build_wheel(wheel_directory: str, config_settings: object = None,
                 metadata_directory: str | None = None) -> str:
     """Writes the wheel, and returns the name of its file."""
-    if build_library.is_provided(_version()):
-        return _write_wheel(wheel_directory, _sources())
     try:
         files = _with_library(build_library.build(C_TOP), C_TOP / "deploy/third-party-notices.txt")
-    except build_library.BuildError as error:
+    except (build_library.BuildError, OSError) as error:
         # The user may install libchubby or set CHUBBY_LIBRARY later, so this is not a failure yet.
         # pip shows the warning only with --verbose, so `import chubby` repeats it if necessary.
         print(f"warning: the package has no C library. {error}", file=sys.stderr)

@@ -1,13 +1,15 @@
 """The Python package as pip installs it into a new virtual environment: from a git URL, from the
 sdist, and for editing. Each installation takes a lock in a real cell.
 
-pip gets no index, no cache and no settings of this machine, so it can download nothing. The git
+pip gets no index, and no cache or settings of this machine, so it can download nothing. The git
 repository is made here from the working tree, so changes are tested before they are committed.
+To save time, pip finds no compiler except in the cases that test the compilation.
 """
 import contextlib
 import ctypes.util
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -23,6 +25,7 @@ from lib.cases import case
 TOP = Path(cells.TOP)
 VERSION = re.search(r'PROJECT_VERSION "(.*)"', (TOP / "libchubby/base/version.h").read_text())[1]
 STEM = f"chubby_lock-{VERSION}"
+COMPILER = os.environ.get("CC", "cc")
 PROGRAM = """import chubby, importlib.metadata
 with chubby.Client() as client, client.lock("/ls/local/job") as lock:
     print(chubby.__file__, importlib.metadata.version("chubby-lock"), lock.token > 0, sep="\\n")
@@ -49,6 +52,7 @@ def run(*words, status=0, cell=None, **variables):
            if not name.startswith(("PIP_", "GIT_", "PYTHON"))}
     env.update(PIP_CONFIG_FILE=os.devnull, PIP_NO_INDEX="1", PIP_NO_CACHE_DIR="1",
                PIP_DISABLE_PIP_VERSION_CHECK="1", GIT_CONFIG_GLOBAL=os.devnull,
+               CC="no-such-compiler", XDG_DATA_HOME=str(ROOM / "data"),
                CHUBBY_LIBRARY=os.path.abspath(f"{cells.BUILD}/libchubby/libchubby.so.0"))
     env.update(variables)
     r = subprocess.run(words, env=env, cwd=ROOM, capture_output=True, text=True, timeout=240,
@@ -74,10 +78,13 @@ def build(package, out):
     return [Path(line) for line in said.splitlines()]
 
 
-def install_and_lock(*what, **variables):
-    """Returns the directory from which the package was imported. Removes the package again."""
+def install(*what, **variables):
+    return run(ROOM / "venv/bin/pip", "install", *what, **variables)
+
+
+def lock_and_uninstall(**variables):
+    """Returns the directory from which the package was imported."""
     pip, python = ROOM / "venv/bin/pip", ROOM / "venv/bin/python"
-    run(pip, "install", *what, **variables)
     with cells.Cell(replicas=1) as c:
         file, version, has_token = run(python, "-c", PROGRAM, cell=c,
                                        **variables).splitlines()
@@ -88,14 +95,30 @@ def install_and_lock(*what, **variables):
     return Path(file).parent
 
 
+def import_error():
+    return run(ROOM / "venv/bin/python", "-c", "import chubby", status=1, CHUBBY_LIBRARY="")
+
+
+def advised_command():
+    return shlex.split(import_error().splitlines()[-1])
+
+
+def cache(name):
+    """Returns the variables that give pip a cache."""
+    return {"PIP_NO_CACHE_DIR": "", "PIP_CACHE_DIR": str(ROOM / name)}
+
+
 @case
 def from_git():
-    """pip installs the package from a git URL"""
+    """pip installs the package from a git URL, also with the command in the import error"""
     top = checkout("repository")
     git = ("git", "-C", top, "-c", "user.name=Test", "-c", "user.email=test@chubby.example")
     for words in ("init",), ("add", "."), ("commit", "-m", "Add the package"):
         run(*git, *words)
-    found = install_and_lock(f"git+{top.as_uri()}#subdirectory=libchubby/python")
+    install(f"git+{top.as_uri()}#subdirectory=libchubby/python")
+    if not ctypes.util.find_library("chubby"):
+        assert "Successfully installed" in run(*advised_command())
+    found = lock_and_uninstall()
     assert ROOM / "venv" in found.parents, found
 
 
@@ -105,7 +128,8 @@ def from_sdist():
     top = checkout("gone")
     _, sdist = build(top / "libchubby/python", "sdist")
     shutil.rmtree(top)
-    assert ROOM / "venv" in install_and_lock(sdist).parents
+    install(sdist)
+    assert ROOM / "venv" in lock_and_uninstall().parents
 
 
 def needs_no_system_library():
@@ -115,10 +139,44 @@ def needs_no_system_library():
 
 @case
 def compiles_library():
-    """without a C library on the machine, pip compiles it from the sdist"""
+    """pip compiles the library even if CHUBBY_LIBRARY is set, so its cached wheel works anywhere"""
     needs_no_system_library()
-    _, sdist = build(TOP / "libchubby/python", "compiled")
-    install_and_lock(sdist, CHUBBY_LIBRARY="")
+    wheel, sdist = build(TOP / "libchubby/python", "compiled")
+    wanted = "--find-links", sdist.parent, "chubby-lock"
+    wheel.unlink()
+    install(*wanted, CC=COMPILER, **cache("full-cache"))
+    install("--force-reinstall", *wanted, CHUBBY_LIBRARY="", **cache("full-cache"))
+    lock_and_uninstall(CHUBBY_LIBRARY="")
+
+
+@case
+def private_environment():
+    """once the quickstart's environment exists, the advised command replaces a cached failure"""
+    needs_no_system_library()
+    wheel, sdist = build(TOP / "libchubby/python", "private-out")
+    wheel.unlink()
+    machine = {"CC": COMPILER, "PKG_CONFIG": "no-such-program", **cache("stale-cache"),
+               "XDG_DATA_HOME": str(ROOM / "private"), "PIP_FIND_LINKS": str(sdist.parent)}
+    install("chubby-lock", **machine)
+    environment = ROOM / "private/chubby/environment"
+    (environment / "bin").mkdir(parents=True)
+    (environment / "bin/pkg-config").symlink_to(shutil.which("pkg-config"))
+    (environment / ".complete").write_text("the packages of another version\n")
+    install("--force-reinstall", "chubby-lock", **machine)
+    assert "missing:\npkg-config" in import_error()
+    run(*advised_command(), **machine)
+    lock_and_uninstall(CHUBBY_LIBRARY="")
+
+
+@case
+def failed_compilation():
+    """if the compiler fails or the sources are unreadable, the package uses CHUBBY_LIBRARY"""
+    top = checkout("broken")
+    install(top / "libchubby/python", CC="false")
+    lock_and_uninstall()
+    (top / "libchubby/directory.c").mkdir()
+    install(top / "libchubby/python")
+    lock_and_uninstall()
 
 
 @case
@@ -127,19 +185,18 @@ def without_compiler():
     that is named later"""
     needs_no_system_library()
     _, sdist = build(TOP / "libchubby/python", "not-compiled")
-    pip, python = ROOM / "venv/bin/pip", ROOM / "venv/bin/python"
-    run(pip, "install", sdist, CHUBBY_LIBRARY="", CC="no-such-compiler")
-    said = run(python, "-c", "import chubby", status=1, CHUBBY_LIBRARY="")
+    install(sdist, CHUBBY_LIBRARY="")
+    said = import_error()
     assert "missing:\na C compiler (Debian package: build-essential)\n\n" in said, said
-    run(python, "-c", "import chubby")
-    run(pip, "uninstall", "-y", "chubby-lock")
+    lock_and_uninstall()
 
 
 @case
 def editable():
     """an installation for editing imports the files of the checkout"""
     package = checkout("edited") / "libchubby/python"
-    assert install_and_lock("-e", package) == package / "chubby"
+    install("-e", package)
+    assert lock_and_uninstall() == package / "chubby"
 
 
 @case
