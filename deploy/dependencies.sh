@@ -16,8 +16,8 @@ library|protobuf-compiler|has_program protoc|protoc
 library|nanopb|has_generator|nanopb's generator, or the Python package protobuf
 library|libnghttp2-dev|has_library libnghttp2 1.40|nghttp2 1.40 or later
 library|libssl-dev|has_library openssl 3.0|OpenSSL 3.0 or later
-library|libsodium-dev|has_library libsodium|libsodium
 library|libxxhash-dev|has_library libxxhash|xxHash
+server|libsodium-dev|has_library libsodium|libsodium
 server|libjansson-dev|has_library jansson|Jansson
 server|libgrpc-dev|has_library grpc 29|gRPC 1.51 or later
 server|libsqlite3-dev|has_library sqlite3 3.40|SQLite 3.40 or later

@@ -5,10 +5,12 @@
 PACKAGES_TOOL=(
 	build-essential meson ninja-build pkgconf
 	libnghttp2-dev libssl-dev nanopb libnanopb-dev protobuf-compiler
-	libxxhash-dev libsodium-dev uthash-dev libjansson-dev
+	libxxhash-dev uthash-dev libjansson-dev
 )
 # shellcheck disable=SC2034
-PACKAGES_BUILD=("${PACKAGES_TOOL[@]}" libgrpc-dev libsqlite3-dev libbsd-dev libmicrohttpd-dev)
+PACKAGES_BUILD=(
+	"${PACKAGES_TOOL[@]}" libgrpc-dev libsqlite3-dev libbsd-dev libmicrohttpd-dev libsodium-dev
+)
 # What deploy/archive needs besides.
 PACKAGES_BUNDLE=(patchelf ca-certificates)
 # What deploy/image needs besides. The package busybox would replace busybox-static.
@@ -34,7 +36,7 @@ PACKAGES_TEST=(
 	"${PACKAGES_BASIC[@]}" clang-tidy shellcheck pyflakes3 mypy pycodestyle gunicorn
 	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
 	libinih-dev debootstrap python3-venv nodejs lua5.1 php-cli php-curl
-	cmake valgrind clang musl-tools umoci skopeo "${PACKAGES_IMAGE[@]}"
+	cmake valgrind clang musl-tools gdb umoci skopeo "${PACKAGES_IMAGE[@]}"
 	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
 	"${PACKAGES_SITE[@]}" maven
 )

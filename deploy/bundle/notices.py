@@ -1,6 +1,8 @@
 """Prints the versions and licences of bundled files that came from Debian or conda-forge.
 
 usage: python3 notices.py FILE...
+
+sbom.py reads the headings of the form `==== NAME VERSION, of ORIGIN`.
 """
 from __future__ import annotations
 
@@ -12,6 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 COMMON_LICENCES = Path("/usr/share/common-licenses")
+SOURCE_FIELDS = "${source:Package} ${source:Version}"
 
 
 class Package(NamedTuple):
@@ -48,14 +51,28 @@ def debian_package(file: Path) -> Package | None:
                                                   str(file).removeprefix("/usr")))
     if found is None:
         return None
-    name, version = dpkg_query("--show", "--showformat", "${source:Package} ${source:Version}",
-                               found[1]).split()
+    name, version = dpkg_query("--show", "--showformat", SOURCE_FIELDS, found[1]).split()
     text = Path("/usr/share/doc", found[1].partition(":")[0], "copyright").read_text()
     return Package(name, version, "Debian", "see its notice", text)
 
 
+def cross_package(file: Path) -> Package | None:
+    """Finds a file among the Debian packages that deploy/cross.sh has unpacked."""
+    top = next((top for top in file.parents if (top / "cross.ini").is_file()), None)
+    if top is None:
+        return None
+    for listing in sorted(top.glob("packages/*.list")):
+        if f"./{file.relative_to(top / 'root')}" in listing.read_text().splitlines():
+            binary, name, version = subprocess.check_output(
+                ["dpkg-deb", "--show", "--showformat", "${Package} " + SOURCE_FIELDS,
+                 str(listing.with_suffix(".deb"))], text=True).split()
+            text = (top / "root/usr/share/doc" / binary / "copyright").read_text()
+            return Package(name, version, "Debian", "see its notice", text)
+    return None
+
+
 def package_of(file: Path) -> Package:
-    package = conda_package(file) or debian_package(file)
+    package = conda_package(file) or cross_package(file) or debian_package(file)
     if package is None or not package.text:
         sys.exit(f"notices.py: cannot find the licence of {file}: bundle only files from Debian's "
                  "or conda-forge's packages")

@@ -116,6 +116,8 @@ def steps():
         assert image.user and not image.user.startswith("0"), image.user
         start = image.inside(*image.words["entrypoint"])
         assert "\ngRPC 1.83" in run(*start, "version", "--verbose", env=image.env())
+        sbom = run("cat", f"{image.root}/usr/share/chubby/sbom.cdx.json")
+        assert "cpe:2.3:a:grpc:grpc:1.83" in sbom and "cpe:2.3:a:openssl:openssl:3" in sbom, sbom
         # Without data it says what to do.
         r = subprocess.run([*start, *image.words["cmd"]], capture_output=True, text=True,
                            env=image.env(), timeout=30, check=False)

@@ -2,11 +2,13 @@
 unpacked by umoci.
 No container engine runs: the test gives the entry point what an engine would.
 
-All of it runs in network namespaces of its own. `--arch arm64` tests that tool, under qemu.
+All of it runs in network namespaces of its own. `--arch arm64` tests that tool and that archive
+under qemu.
 """
 import contextlib
 import json
 import os
+import pathlib
 import re
 import shlex
 import shutil
@@ -34,15 +36,41 @@ exec "$@"
 """
 
 
+def archive_in(room, tool):
+    """Returns the top of the unpacked archive, which is built once."""
+    top = f"{room}/the archive"
+    if not os.path.exists(top):
+        packed = run(f"{cells.TOP}/deploy/archive", "--out", room, "--tool", tool,
+                     *["--arch", ARCH] if ARCH else ["--daemon", cells.CHUBBYD]).strip()
+        os.mkdir(top)
+        run("tar", "-C", top, "--strip-components=1", "-xf", packed)
+    return top
+
+
+def native_archive(b):
+    if ARCH:
+        raise cases.Skipped("a program under qemu cannot start another one")
+    return archive_in(b.room, b.tool)
+
+
+def check_sbom(prefix):
+    with open(f"{prefix}/share/chubby/sbom.cdx.json", encoding="utf-8") as f:
+        purls = {part.get("purl", "").partition("@")[0] for part in json.load(f)["components"]}
+    assert purls >= {f"pkg:deb/debian/{name}" for name in ("glibc", "openssl", "nghttp2")}, purls
+    assert purls & {"pkg:deb/debian/grpc", "pkg:conda/libgrpc"}, purls
+
+
 @cases.share
 @contextlib.contextmanager
 def built():
     cases.needs_root("change the root directory")
-    cases.needs("dpkg", "busybox", "umoci", "skopeo", *["qemu-aarch64-static"] * bool(ARCH))
-    # The tool is built before the network is gone, and found again inside.
+    cases.needs("dpkg", "busybox", "umoci", "skopeo", "qemu-aarch64-static" if ARCH else "gdb")
+    # What needs downloads is built before the network is gone, and found again inside.
     if "CHUBBY_STATIC_TOOL" not in os.environ:
         os.environ["CHUBBY_STATIC_ROOM"] = room = tempfile.mkdtemp(prefix="chubby-image-")
         os.environ["CHUBBY_STATIC_TOOL"] = static_tool(room, *["--arch", ARCH] * bool(ARCH))
+        if ARCH:
+            archive_in(room, os.environ["CHUBBY_STATIC_TOOL"])
     with names_world.world_with_names():
         room = os.environ.get("CHUBBY_STATIC_ROOM") or tempfile.mkdtemp(prefix="chubby-image-")
         try:
@@ -68,7 +96,7 @@ def one_file(b):
     assert "Position-Independent" in headers and "GNU_RELRO" in headers, headers
     with open(f"{b.tool}.notices", encoding="utf-8") as f:
         named = re.findall(r"(?m)^==== (\S+) \S+, of Debian$", f.read())
-    assert named == ["glibc", "openssl", "nghttp2", "libsodium", "jansson", "nanopb"], named
+    assert named == ["glibc", "openssl", "nghttp2", "jansson", "nanopb"], named
 
 
 @case
@@ -118,19 +146,21 @@ def signals_once(b):
         env=dict(os.environ, CHUBBY_BUILD=build))
 
 
-@case
-def archive(b):
-    """in a root without a shell or libraries, the archive runs a cell with TLS, also by a link"""
-    if ARCH:
-        raise cases.Skipped("the archive is for this machine's processor")
+def archive_root(b):
     root = tempfile.mkdtemp(dir=b.room)
-    for directory in "proc", "dev", "opt", "data":
+    shutil.copytree(native_archive(b), f"{root}/opt", copy_function=os.link)
+    for directory in "proc", "dev", "data":
         os.mkdir(f"{root}/{directory}")
     os.chmod(root, 0o755)
     os.chown(f"{root}/data", 1000, 1000)
-    run("tar", "-C", f"{root}/opt", "--strip-components=1", "-xf", run(
-        f"{cells.TOP}/deploy/archive", "--out", b.room, "--daemon", cells.CHUBBYD,
-        "--tool", b.tool).strip())
+    return root
+
+
+@case
+def archive(b):
+    """in a root without a shell or libraries, the archive runs a cell with TLS, also by a link"""
+    root = archive_root(b)
+    check_sbom(f"{root}/opt")
     os.symlink("opt/bin/chubbyd", f"{root}/chubbyd")
     user = shlex.join(chroot(root, "--userspec=1000:1000"))
     assert run(*INSIDE, root, "sh", "-ec", f"""
@@ -139,6 +169,99 @@ def archive(b):
         CHUBBY_TLS=/data/tls/administrator {user} /opt/bin/chubby lock --timeout 30s /ls/local/a \\
             -- /chubbyd --version
         {user} /chubbyd reload $(cat {root}/data/1/pid) >&2""") == run(cells.CHUBBYD, "--version")
+
+
+@case
+def loader_choice(b):
+    """the archive uses the host's glibc unless it is old, incomplete or emulated, or lacks /proc"""
+    root = archive_root(b)
+    loader = root + run("patchelf", "--print-interpreter", cells.CHUBBYD).strip()
+    libc = pathlib.Path(root, "lib/libc.so.6")
+
+    def uses_host(before=(*INSIDE, root)):
+        r = subprocess.run([*before, *chroot(root), "/opt/bin/chubbyd", "--version"], check=True,
+                           env=dict(os.environ, LD_DEBUG="libs"), capture_output=True, text=True)
+        assert r.stdout == run(cells.CHUBBYD, "--version"), r.stdout
+        return not re.findall(r"calling init: (.*)/libc.so.6", r.stderr)[-1].startswith("/opt")
+
+    shutil.copytree(f"{root}/opt/lib/chubby/glibc", f"{root}/lib")
+    run("install", "-D", f"{root}/opt/lib/chubby/ld.so", loader)
+    assert uses_host()
+    assert uses_host([*INSIDE, root, "env", "--ignore-signal=CHLD"])
+    assert not uses_host([])
+    libc.write_bytes(libc.read_bytes().replace(b"GLIBC_2.34", b"GLIBC_0.00"))
+    assert not uses_host()
+    libc.unlink()
+    assert not uses_host()
+    # This stand-in for an emulation reports success for every program.
+    write(f"{root}/loader.c", "void _exit(int); void start(void) { _exit(0); }\nint main;")
+    run("cc", "-static", "-estart", "-o", loader, f"{root}/loader.c")
+    assert not uses_host()
+
+
+@case
+def preloaded_library(b):
+    """a preloaded library gets the host's glibc, the bundled libstdc++ and the same environment"""
+    top, room = native_archive(b), tempfile.mkdtemp(dir=b.room)
+    write(f"{room}/agent.c", """#include <stdlib.h>
+        __attribute__((constructor)) static void report(void)
+        { unsetenv("LD_PRELOAD"); system("cat /proc/$PPID/maps; env"); }""")
+    # The agent's RUNPATH leads to a libstdc++ that is useless for gRPC.
+    run("cc", "-shared", "-o", f"{room}/libstdc++.so.6", "-xc", os.devnull)
+    run("cc", "-shared", "-fPIC", "-o", f"{room}/agent.so", f"{room}/agent.c", f"-L{room}",
+        f"-Wl,--no-as-needed,--enable-new-dtags,-rpath,{room}", "-l:libstdc++.so.6")
+    said = run(f"{top}/bin/chubbyd", "--version", env={"LD_PRELOAD": f"{room}/agent.so"})
+    assert f"{top}/lib/chubby/libstdc++" in said and f"{top}/lib/chubby/glibc" not in said, said
+    assert "\nLD_" not in said, said
+
+
+@case
+def backtrace(b):
+    """with either loader, gdb names the functions of the archive's server, also from a core file"""
+    top = native_archive(b)
+    assert " main\n" in run("nm", f"{top}/bin/chubby")
+    for bundled, words in (("0", "lib/chubby/chubbyd"),
+                           ("1", "lib/chubby/ld.so -x share/chubby/bundled-loader.gdb")):
+        with cells.Cell(1, by_hand=True, started=False) as c:
+            c.programs[1] = f"{top}/bin/chubbyd"
+            # One arena keeps the core file small.
+            c.start(1, env=dict(os.environ, CHUBBYD_BUNDLED_GLIBC=bundled, MALLOC_ARENA_MAX="1"))
+            c.settle()
+            run(c.programs[1], "reload", str(c.pid(1)))
+            for target in (["-p", str(c.pid(1)), "-ex", f"gcore {c.path('core')}"],
+                           ["-c", c.path("core")]):
+                said = run("env", "-C", top, "DEBUGINFOD_URLS=", "gdb", "-nx", "-batch",
+                           *words.split(), *target, "-ex", "thread apply all backtrace")
+                assert re.search(r"(?m)^#.* command_run ", said), said
+
+
+@case
+def mixed_cell(b):
+    """an arm64 replica joins two of this machine over TLS, and reaches the same digest"""
+    if not ARCH:
+        raise cases.Skipped("this needs --arch arm64")
+    top = archive_in(b.room, b.tool)
+    check_sbom(top)
+    # Under qemu, a program cannot execute another arm64 program, so a script wraps the loader. It
+    # also replaces the value of --argv0, with which the replica restarts to install a snapshot.
+    loader, server = f"{top}/lib/chubby/ld.so", f"{b.room}/chubbyd"
+    os.rename(loader, f"{loader}.real")
+    write(loader, f'#!/bin/sh\nshift 2\nexec qemu-aarch64-static "$0.real" --argv0 {server} "$@"')
+    write(server, f'#!/bin/sh\nexec qemu-aarch64-static "{top}/bin/chubbyd" "$@"')
+    run("chmod", "+x", loader, server)
+    with cells.Cell(3, tls=True, joining=True, lease_ms=cells.DEFAULTS) as c:
+        c.chubby("lock", "/ls/local/before", "true")
+        c.lose_disk(3)
+        c.programs[3] = server
+        c.start(3)
+        c.settle()
+        # Now every write needs the arm64 replica.
+        c.stop(1)
+        c.wait_master()
+        c.chubby("lock", "/ls/local/after", "true")
+        c.start(1)
+        digests = [row["digest"] for row in c.settle()]
+        assert digests == digests[:1] * 3, digests
 
 
 def laptop_command():
@@ -182,6 +305,8 @@ def image(b):
     if ARCH:
         raise cases.Skipped("the image is for this machine's processor")
     root, process = unpacked(b)
+    check_sbom(f"{root}/usr")
+    run("cmp", f"{root}/usr/bin/chubbyd", f"{native_archive(b)}/lib/chubby/chubbyd")
     assert (process["user"]["uid"], process["user"]["gid"]) == (7401, 7401), process
     assert process["args"] == ["chubbyd", "run", "--config", "/etc/chubby/chubbyd.conf"], process
     env = dict(variable.split("=", 1) for variable in process["env"])

@@ -84,10 +84,11 @@ def python_alone(built):
     said = run(*INSIDE, root, *chroot(root, "--userspec=1000:1000"), "/home/my tools/bin/chubby",
                "--version")
     assert said.startswith("chubby "), said
-    said = run(*INSIDE, root, *chroot(root, "--userspec=1000:1000"), python, "/home/program.py",
-               env={"PATH": "/home/my tools/bin:/usr/bin:/usr/sbin",
-                    "PYTHONPATH": "/home/packages"})
-    assert "\ngRPC 1.83" in said, said
+    for bundled in "01":
+        said = run(*INSIDE, root, *chroot(root, "--userspec=1000:1000"), python, "/home/program.py",
+                   env={"PATH": "/home/my tools/bin:/usr/bin:/usr/sbin",
+                        "PYTHONPATH": "/home/packages", "CHUBBYD_BUNDLED_GLIBC": bundled})
+        assert "\ngRPC 1.83" in said, said
     with open(f"{home}/my tools/THIRD-PARTY-NOTICES", encoding="utf-8") as f:
         notices = f.read()
     assert "\n==== libgrpc 1.83" in notices and "\n==== glibc " in notices, notices[:3000]
