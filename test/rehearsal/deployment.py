@@ -5,13 +5,16 @@ for replacements. Methods take machine numbers, which differ from replica IDs af
 """
 from __future__ import annotations
 
+import concurrent.futures
 import os
 import re
 import shutil
 import subprocess
+import time
 from typing import Any, Sequence
 
 from lib import cell as cells
+from lib.firewall import PacketFilter
 from lib.http_gateway import HttpGateway
 import replicas
 import world
@@ -22,6 +25,7 @@ MIB = 1 << 20
 MEMORY_BYTES, DISK_BYTES = 512 * MIB, 256 * MIB
 MACHINES = range(1, replicas.COUNT + 2)
 HEALTHY_SYNC_S = 0.001  # The volumes are in memory, so the shim adds the latency of an SSD.
+SESSION_LEASE_S = 12  # This is the default of all clients.
 LIMITED = ["prlimit", f"--data={MEMORY_BYTES}"]
 
 
@@ -105,6 +109,24 @@ class Deployment(cells.Cell):
         else:
             self.network.fast(i)
             world.run("tc", "qdisc", "del", "dev", f"v{i}", "root")
+
+    def drop_packets(self, share: float, seconds: float) -> int:
+        """Drops this share of the packets that reach the clients or any machine over the network.
+        Returns the kernel's count of them."""
+        def drop(inside: list[str]) -> int:
+            rules, until = PacketFilter(inside), time.monotonic() + seconds
+            rules.apply(f"! -i lo -m statistic --mode random --probability {share} -j DROP")
+            try:
+                time.sleep(max(0.0, until - time.monotonic()))
+                return rules.dropped()
+            finally:
+                rules.apply()
+        with concurrent.futures.ThreadPoolExecutor(1 + len(MACHINES)) as pool:
+            clients, *machines = pool.map(drop, [[], *map(self.network.inside, MACHINES)])
+        # One machine is the spare, and an operation may have stopped another.
+        assert clients and machines.count(0) <= 2, \
+            f"the kernel dropped {clients} packets for the clients, and {machines} for the machines"
+        return clients + sum(machines)
 
     def daemons(self) -> dict[str, subprocess.Popen[Any]]:
         return {**{f"machine {i}": process for i, process in self.running.copy().items()},

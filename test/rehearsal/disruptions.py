@@ -7,11 +7,15 @@ import time
 
 import faults
 
-from deployment import HEALTHY_SYNC_S, MACHINES
+from deployment import HEALTHY_SYNC_S, MACHINES, SESSION_LEASE_S
 import neighbour
-from script import SLOW_QUORUM, STARVED, Track
+from script import NETWORK_OUTAGE, PACKET_LOSS, SLOW_QUORUM, STARVED, Track
 
 SLOW_SYNC_S, THIN_KBIT = 0.3, 100_000
+LOSS_SHARE = 0.05
+# Holders survive 9 s without a master. That includes the time in which the replicas reconnect and
+# elect one, and the fleet returns to it. See "Network outages" in docs/gray-failures.md.
+OUTAGE_S, ELECTION_S = 5, 2
 TIME_SLICE_S = 0.1  # This is the default period of the kernel's CPU quotas.
 
 
@@ -21,7 +25,8 @@ class Faults(Track):
     def play(self) -> None:
         self.deal([self.crash, self.partition], until=self.script.upgraded)
         self.deal([self.crash, self.partition, self.gateway_crash, self.slow_disk,
-                   self.slow_quorum, self.thin_link, self.thin_links, self.starvation])
+                   self.slow_quorum, self.thin_link, self.thin_links, self.starvation,
+                   self.packet_loss, self.network_outage])
 
     def crash(self) -> None:
         with self.victim("crash") as i:
@@ -38,6 +43,20 @@ class Faults(Track):
             fault.begin(self.c, i)
             self.last(2, 30)
             fault.end(self.c, i)
+
+    def packet_loss(self) -> None:
+        with self.span(PACKET_LOSS, f"({LOSS_SHARE:.0%})"):
+            seconds = self.rng.uniform(SESSION_LEASE_S, 2 * SESSION_LEASE_S)
+            self.script.dropped[PACKET_LOSS] += self.c.drop_packets(LOSS_SHARE, seconds)
+
+    def network_outage(self) -> None:
+        """No replica is stopped until every lease has been renewed or has run out, because another
+        failover would extend the outage beyond what holders are promised to survive."""
+        with self.script.all_reserved():
+            with self.span(NETWORK_OUTAGE, f"({OUTAGE_S} s)"):
+                self.script.dropped[NETWORK_OUTAGE] += self.c.drop_packets(1, OUTAGE_S)
+                time.sleep(ELECTION_S)
+            time.sleep(SESSION_LEASE_S - OUTAGE_S - ELECTION_S)
 
     def gateway_crash(self) -> None:
         gateway = self.c.gateways[self.rng.random() < 0.5 or self.spares()]

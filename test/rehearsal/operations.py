@@ -1,21 +1,23 @@
 """The track of planned maintenance, which follows the procedures of the manual."""
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import shutil
 import subprocess
+import time
 
 from lib import cell as cells
 from lib import members
 
-from deployment import MACHINES, Gateway
+from deployment import MACHINES, SESSION_LEASE_S, Gateway
 import neighbour
-from script import SPARED_MACHINES, Track
+from rotation import Rotation
+from script import CA_ROTATION, SPARED_MACHINES, Track
 from timeline import PATIENCE_S
 
 UPGRADE_AT = 0.04  # This is a fraction of the run.
+ROUND_PAUSE_S = 5  # The manual pauses for this long between the rounds of a CA rotation.
 
 
 def run_chubbyd(prefix: list[str], *words: str) -> None:
@@ -32,6 +34,8 @@ class Operations(Track):
     def play(self) -> None:
         if not self.timeline.over.wait(UPGRADE_AT * self.timeline.seconds):
             self.upgrade()
+            self.ca_rotation()
+            self.script.upgraded.set()
             self.deal([self.rolling_restart, self.replacement, self.renewal, self.backup])
 
     def restart(self, i: int) -> None:
@@ -65,12 +69,9 @@ class Operations(Track):
         with self.span("upgrade"):
             self.restart_all(spares=False)
             # The command needs all replicas.
-            with contextlib.ExitStack() as stack:
-                for reservation in self.script.reserved.values():
-                    stack.enter_context(reservation)
+            with self.script.all_reserved():
                 self.c.insist("upgrade", "finish")
         self.c.insist("quota", neighbour.LIMITED, "--size", str(neighbour.QUOTA_BYTES))
-        self.script.upgraded.set()
 
     def rolling_restart(self) -> None:
         with self.span("rolling restart"):
@@ -93,15 +94,35 @@ class Operations(Track):
                 n: m["voting"] for n, m in members.members(c).items()}, PATIENCE_S, 0.5)
             c.ids[new] = r["replica"]
 
-    def renewal(self) -> None:
+    def renew_all(self, authority: str) -> None:
+        """The lifetime alternates, so that a replica's metrics show which files it has loaded."""
         c = self.c
         self.certificate_days = days = 150 - self.certificate_days
+        for name in set(os.listdir(c.tls_of(""))) - {"authority"}:
+            c.pki("renew", c.tls_of(name), "--pki", authority, "--days", str(days))
+        for i in c.ids:
+            cells.wait_for(f"machine {i} to load its new certificates",
+                           lambda: c.certificate_days(i) == [days, days], PATIENCE_S, 0.5)
+
+    def renewal(self) -> None:
         with self.span("certificate renewal"):
-            for name in set(os.listdir(c.tls_of(""))) - {"authority"}:
-                c.pki("renew", c.tls_of(name), "--pki", c.tls_of("authority"), "--days", str(days))
-            for i in c.ids:
-                cells.wait_for(f"machine {i} to load its new certificates",
-                               lambda: c.certificate_days(i) == [days, days], PATIENCE_S, 0.5)
+            self.renew_all(self.c.tls_of("authority"))
+
+    def ca_rotation(self) -> None:
+        """The third round replaces all connections at once, so an operator would not start it
+        during a fault. A holder that fails to reconnect loses its lock within one lease."""
+        with self.span(CA_ROTATION):
+            rotation = Rotation(self.c)
+            for authority in rotation.ca, rotation.next:
+                self.renew_all(authority)
+                time.sleep(ROUND_PAUSE_S)
+            with self.script.busy["fault"]:
+                rotation.check_old_accepted()
+                self.timeline.say("       the old CAs are removed")
+                self.renew_all(rotation.alone)
+                time.sleep(SESSION_LEASE_S)
+                self.script.refusals += rotation.check_old_refused()
+            rotation.finish()
 
     def backup(self) -> None:
         file, out = self.c.path("backup"), self.c.path("restored")

@@ -15,7 +15,8 @@ def fails_with(bugs, misbehaviour, reason):
     with tempfile.TemporaryDirectory() as room:
         r = subprocess.run(
             ["env", f"TMPDIR={room}", f"{TOP}/test/rehearsal/run", "--minutes", "10", "--seed", "1",
-             "--daemon", f"{PLANTED}/build/daemon/chubbyd", "--report", f"{PLANTED}/{bugs}.html"],
+             "--daemon", f"{PLANTED}/build/daemon/chubbyd", "--report", f"{PLANTED}/{bugs}.html",
+             "--chart", f"{PLANTED}/{bugs}.svg"],
             stdout=subprocess.PIPE, text=True, check=False)
     # A planted bug must not look like a real one to test/run.
     print(r.stdout.replace(cases.violated(""), ""))

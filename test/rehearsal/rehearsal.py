@@ -22,8 +22,8 @@ from timeline import Timeline
 import verdict
 
 STORM_CLIENTS, CACHE_CLIENTS = 3, 2
-# A shorter run may not reach every kind of event, and its logs and histories are still filling up.
-COMPLETE_FROM_S = 30 * 60
+COMPLETE_FROM_S = 20 * 60  # A shorter run may not reach every kind of event.
+LEVEL_FROM_S = 30 * 60  # In a shorter run, the logs and histories are still filling up.
 
 
 class Rehearsal:
@@ -72,7 +72,7 @@ class Rehearsal:
         tenants.stop()
         self.gauges.stop()
         failed = "the run has failed" if timeline.failures else ""
-        short = failed or ("the run is too short" if timeline.seconds < COMPLETE_FROM_S else "")
+        short = failed or ("the run is too short" if timeline.seconds < LEVEL_FROM_S else "")
         self.check("Bystander's lock", self.check_bystander)
         self.check("Bystander's latency", verdict.check_latency, timeline, self.latency())
         self.check("Fleet", self.crowd.check_holders)
@@ -88,7 +88,8 @@ class Rehearsal:
         self.check("Long-lived replicas", self.check_spared, skipped=short)
         for gauge, daemons in self.gauges.series.items():
             self.check(gauge, verdict.check_level, timeline, gauge, daemons, skipped=short)
-        self.check("Coverage", self.check_coverage, not short)
+        self.check("Coverage", self.check_coverage,
+                   not failed and timeline.seconds >= COMPLETE_FROM_S)
 
     def latency(self) -> Series:
         ends = [*self.bystander.times("freed", "error"), time.monotonic()]
@@ -133,8 +134,10 @@ class Rehearsal:
         seen = collections.Counter(span.kind for span in self.timeline.spans)
         counts = {kind: seen[kind] for kinds in KINDS.values() for kind in kinds}
         counts |= {neighbour.BEHAVIOURS[kind][1]: n for kind, n in self.script.effects.items()}
+        counts |= {f"packets dropped by {kind}": n for kind, n in self.script.dropped.items()}
+        counts["refusals of a removed CA"] = self.script.refusals
         text = ", ".join(f"{kind} {count:,}" for kind, count in counts.items())
         assert self.script.upgraded.is_set() or self.timeline.failures, \
-            "the run ended before the upgrade was finished"
+            "the run ended before the upgrade and the CA rotation were finished"
         assert not must_be_complete or all(counts.values()), f"something never happened: {text}"
         return text

@@ -1,7 +1,8 @@
 """Schedules the faults, the operations and the bad neighbour, as three concurrent tracks.
 
 The faults and the operations each take at most one replica out of service, so a quorum always
-remains. Each track draws its steps from a shuffled deck, so that every kind occurs.
+remains, except in a short network outage. Each track draws its steps from a shuffled deck, so that
+every kind occurs.
 """
 from __future__ import annotations
 
@@ -21,6 +22,7 @@ import neighbour
 from timeline import PATIENCE_S, Timeline
 
 SLOW_QUORUM, STARVED = "slow disks at a quorum", "replicas starved of CPU"
+PACKET_LOSS, NETWORK_OUTAGE, CA_ROTATION = "packet loss", "network outage", "CA rotation"
 GATEWAY_OUTAGES = "gateway crash", "gateway restart"
 # A restart would hide a leak, and a replica that falls far behind restarts to install a snapshot.
 # Two replicas and one gateway are therefore spared from restarts and individual faults after this
@@ -29,9 +31,9 @@ SPARE_FROM = 0.25
 SPARED_MACHINES = 1, 2
 KINDS = {
     "fault": ("crash", "partition", "gateway crash", "slow disk", SLOW_QUORUM, "thin link",
-              "thin links everywhere", STARVED),
+              "thin links everywhere", STARVED, PACKET_LOSS, NETWORK_OUTAGE),
     "operation": ("upgrade", "rolling restart", "gateway restart", "replacement",
-                  "certificate renewal", "backup"),
+                  "certificate renewal", CA_ROTATION, "backup"),
     "neighbour": tuple(neighbour.BEHAVIOURS),
 }
 
@@ -60,9 +62,10 @@ class Track(abc.ABC):
         while True:
             for step in self.rng.sample(deck, len(deck)):
                 self.last(*self.pauses_s)
-                if self.timeline.over.is_set() or (until and until.is_set()):
-                    return
-                step()
+                with self.script.busy[self.name]:
+                    if self.timeline.over.is_set() or (until and until.is_set()):
+                        return
+                    step()
 
     def spares(self) -> bool:
         return self.timeline.progress() > SPARE_FROM
@@ -96,15 +99,25 @@ class Script:
         self.c, self.timeline, self.seed = c, timeline, seed
         self.reserved = {i: threading.Lock() for i in MACHINES}
         self.gateways = threading.Lock()  # One gateway always runs.
-        self.upgraded = threading.Event()
+        self.busy = {track: threading.Lock() for track in KINDS}  # held during each step
+        self.upgraded = threading.Event()  # The upgrade and the CA rotation are finished.
         self.threads: list[threading.Thread] = []
         self.effects = dict.fromkeys(neighbour.BEHAVIOURS, 0)
+        self.dropped = {PACKET_LOSS: 0, NETWORK_OUTAGE: 0}  # in packets
+        self.refusals = 0  # of certificates from a removed CA
         self.neighbour_env = c.client_env("neighbour")
         for directory in neighbour.LIMITED, neighbour.UNLIMITED:
             c.chubby("mkdir", directory)
 
     def start(self, *tracks: type[Track]) -> None:
         self.threads += [self.timeline.thread(track.name, track(self).play) for track in tracks]
+
+    @contextlib.contextmanager
+    def all_reserved(self) -> Iterator[None]:
+        with contextlib.ExitStack() as stack:
+            for reservation in self.reserved.values():
+                stack.enter_context(reservation)
+            yield
 
     @contextlib.contextmanager
     def misbehaviour(self, kind: str) -> Iterator[None]:

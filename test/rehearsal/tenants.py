@@ -21,7 +21,7 @@ from lib import cases
 from lib import cell as cells
 from lib import java_programs
 
-from deployment import Deployment
+from deployment import SESSION_LEASE_S, Deployment
 from ledger import Ledger
 from script import GATEWAY_OUTAGES
 from timeline import PATIENCE_S, Timeline
@@ -48,7 +48,7 @@ class Tenants:
     def __init__(self, c: Deployment, timeline: Timeline, seed: int,
                  commands: dict[str, list[str]]) -> None:
         self.c, self.timeline, self.seed, self.commands = c, timeline, seed, commands
-        self.env = dict(c.client_env("shop"), LEASE_MS="12000")
+        self.env = dict(c.client_env("shop"), LEASE_MS=str(SESSION_LEASE_S * 1000))
         self.ledger = Ledger("/run/counters", c.path("locks.history"))
         self.over = threading.Event()
         self.threads: list[threading.Thread] = []

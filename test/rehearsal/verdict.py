@@ -5,7 +5,7 @@ import math
 import statistics
 
 from gauges import DESCRIPTORS, DISK, MEMORY, Series
-from script import SLOW_QUORUM, SPARED_MACHINES, STARVED
+from script import NETWORK_OUTAGE, SLOW_QUORUM, SPARED_MACHINES, STARVED
 from timeline import Timeline
 
 BYSTANDER_EVERY_S = 0.2
@@ -23,7 +23,7 @@ def check_latency(timeline: Timeline, calls: Series) -> str:
                    for n in range(math.ceil(seconds / BYSTANDER_EVERY_S))
                    if not timeline.overlaps(due := began + n * BYSTANDER_EVERY_S,
                                             min(due + PROMPT_S, began + seconds),
-                                            SLOW_QUORUM, STARVED))
+                                            SLOW_QUORUM, STARVED, NETWORK_OUTAGE))
     share = sum(wait <= PROMPT_S for wait in waits) / len(waits)
     text = (f"{share:.2%} of {len(waits):,} locks within {PROMPT_S:g} s; median "
             f"{statistics.median(waits) * 1000:.0f} ms, 99th percentile "

@@ -39,6 +39,16 @@ def latency():
 
 
 @case
+def recovery():
+    """a network outage excuses the locks that were due during it, but not a slow recovery"""
+    timeline, calls = one_hour(), [(n / 5, 0.01) for n in range(1000)]
+    timeline.spans.append(Span("fault", script.NETWORK_OUTAGE, "", 300, 306))
+    verdict.check_latency(timeline, [*calls, (300, 8)])
+    with rejected("only 98"):
+        verdict.check_latency(timeline, [*calls, (300, 11)])
+
+
+@case
 def growth():
     """a leak of 1 MiB a minute is found among bursts, which are accepted"""
     def memory(leak):
