@@ -116,8 +116,10 @@ static void letter_send(struct replica *r, const struct engine_peer_message *l)
 		return;
 	}
 	buffer_init(&frame, CODEC_FRAME_MAX_BYTES);
+	/* Without a Bulk link, accepts use the Exchange link, so catching up must use it too. */
 	if (letter_encode(l, &frame) == ERROR_OK)
-		net_peer_send(r->net, l->to, buffer_view(&frame), true);
+		net_peer_send(r->net, l->to, buffer_view(&frame),
+			      net_peer_takes_bulk(r->net, l->to));
 	else
 		log_error("what replica %u asked for is too large for a frame", l->to.n);
 	buffer_release(&frame);

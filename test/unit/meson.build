@@ -276,6 +276,8 @@ unit_tests = {
     'heap': [support_dep],
     'limit_report': [support_dep],
     'memory_limit': [memory_limit_dep],
+    'peer_routing': [codec_dep, support_dep,
+      declare_dependency(compile_args: '-ffunction-sections', link_args: '-Wl,--gc-sections')],
     'principals': [principals_dep],
     'repeats': [support_dep],
     'spare_time': [support_dep],
