@@ -52,7 +52,7 @@ spec:
         # --no-lock-delay unless its storage checks the fencing token.
         - name: reap
           restartPolicy: Always
-          image: chubby:0.6.0
+          image: chubby:0.7.0
           command: [chubby, reap, --follow, --no-lock-delay]
           envFrom:
             - configMapRef: {name: chubby-berlin}
@@ -69,7 +69,7 @@ spec:
         # A sidecar is stopped after the program, so the pod leads until the program has exited.
         - name: elect
           restartPolicy: Always
-          image: chubby:0.6.0
+          image: chubby:0.7.0
           command: [sh, -ec]
           args:
             - |
@@ -104,7 +104,7 @@ spec:
         # clients find the leader with `chubby leader` or a client library.
         - name: forward
           restartPolicy: Always
-          image: chubby:0.6.0
+          image: chubby:0.7.0
           command: [sh, -ec]
           args:
             - |
@@ -128,7 +128,7 @@ spec:
       containers:
         # Put your image and your program here. It needs no certificate and no library.
         - name: billing
-          image: chubby:0.6.0
+          image: chubby:0.7.0
           command: [sh, -ec]
           args:
             - |
