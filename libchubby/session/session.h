@@ -263,7 +263,8 @@ void session_link_lost(struct session *s, int64_t now_ns, uint64_t link, const s
  * so does the question behind it. */
 bool session_doubts_link(const struct session *s, int64_t now_ns, uint64_t *ret_link);
 void session_link_moved(struct session *s, uint64_t link, int64_t at_ns);
-/* A new connection to the same server has won the race. The session continues on a new link. */
+/* A new connection to the same server has won the race, or will present a renewed certificate. The
+ * session continues on a new link. */
 void session_link_replaced(struct session *s, int64_t now_ns, uint64_t link);
 /* Lets the session query the driver's connections. Without this, it assumes that there are none. */
 void session_observe(struct session *s,

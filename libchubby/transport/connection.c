@@ -133,10 +133,27 @@ void connection_doubt(struct connection *c, const struct transport_user *u)
 		c->doubted = true;
 }
 
-void connection_refused(struct connection *c)
+static bool is_outdated(const struct connection *c, const char *directory)
 {
-	if (c->tls != NULL && !c->retired)
-		c->retired = tls_is_outdated(c->tls, c->tls_directory);
+	return c->tls != NULL && strcmp(c->tls_directory, directory) == 0 &&
+	       tls_is_outdated(c->tls, directory);
+}
+
+bool connection_refused(struct connection *c)
+{
+	if (!is_outdated(c, c->tls_directory))
+		return false;
+	c->retired = true;
+	/* The standby connections would be refused too, and a search would try them first. Their
+	 * timers free them, because the caller may be iterating over the list. */
+	for (struct connection *other = *c->list; other != NULL; other = other->next) {
+		if (other->mux != NULL || connection_contact(other) != CONTACT_ESTABLISHED ||
+		    !is_outdated(other, c->tls_directory))
+			continue;
+		other->retired = true;
+		timers_set(&c->transport->timers, &other->timer, clock_now_ns());
+	}
+	return true;
 }
 
 /* Whether the first word is late: the connection waits for its turn at the server, or for a

@@ -59,6 +59,7 @@ struct mux {
 	struct bytes rest; /* the unread part of the received message */
 	bool unfolding, breaking;
 	bool is_replaced;            /* its connection has lost a race */
+	bool is_outdated;            /* it was refused, and the certificate files have changed */
 	enum shortage shortage;      /* of its connection, when it broke */
 	char trouble[TROUBLE_BYTES]; /* why it broke, if no replica said so */
 	struct mux *previous_unfolding, *next_unfolding, *previous_breaking, *next_breaking;
@@ -140,7 +141,7 @@ static void mux_break(struct transport *t, struct mux *k, const char *trouble)
 	k->breaking = true;
 	DL_APPEND2(t->breaking, k, previous_breaking, next_breaking);
 	if (k->call.status == GRPC_UNAUTHENTICATED)
-		connection_refused(c);
+		k->is_outdated = connection_refused(c);
 	http2_call_reset(c->http2, &k->call);
 	k->connection = NULL;
 	c->mux = NULL;
@@ -371,7 +372,8 @@ static void break_next(struct mux *k, struct transport_event *ret)
 
 	report_lost(l, ret);
 	ret->shortage = k->shortage;
-	ret->is_replaced = k->is_replaced;
+	/* Only a link that has worked skips the backoff, so an invalid certificate cannot loop. */
+	ret->is_replaced = k->is_replaced || (k->is_outdated && l->answered);
 	if (k->call.details.size == 0 ||
 	    wire_decode_status(buffer_view(&k->call.details), &ret->arena, &ret->reply) != ERROR_OK)
 		report_trouble(k->trouble, ret);

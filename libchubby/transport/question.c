@@ -236,7 +236,7 @@ bool questions_take(struct transport *t, struct transport_event *ret)
 	ret->places = question_places(q);
 	ret->answered = q->trouble[0] == '\0' && answer_take(q, &ret->arena, &ret->reply);
 	if (q->call.status == GRPC_UNAUTHENTICATED && q->connection != NULL)
-		connection_refused(q->connection);
+		(void)connection_refused(q->connection);
 	if (!ret->answered) {
 		trouble_take(q);
 		ret->reply = (struct reply){.error = q->cause != ERROR_OK ? q->cause

@@ -52,7 +52,7 @@ struct transport_event {
 	 * if it hung up on plain text, as a server does that wants TLS; RESOURCE_EXHAUSTED if there
 	 * is a shortage; or DEADLINE_EXCEEDED if it has sent something, but no answer in time. */
 	bool answered;
-	bool is_replaced;       /* the link was lost because a new connection has won a race */
+	bool is_replaced;       /* the lost link can continue at once on a new connection */
 	enum shortage shortage; /* why the question or the link has failed on this side */
 	uint32_t places;        /* number of addresses that the server's name has; 0: not known */
 	uint64_t link;

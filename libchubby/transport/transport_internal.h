@@ -230,9 +230,9 @@ void connection_fail(struct connection *c, const char *trouble);
 /* Returns how far the connection has got, whether or not it is silent now. */
 enum contact connection_contact(const struct connection *c);
 int64_t connection_progress_ns(const struct connection *c);
-/* Notes that the server refuses this client. If the files have another certificate by now, the
- * next call gets a new connection. */
-void connection_refused(struct connection *c);
+/* Notes that the server refuses this client. Returns whether the certificate files have changed.
+ * If so, it retires this connection, and the other outdated ones that have no link. */
+bool connection_refused(struct connection *c);
 /* Frees the connection if it is not needed any more. Call this after a call on it has ended, or
  * after it was retired. */
 void connection_settle(struct connection *c);

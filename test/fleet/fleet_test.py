@@ -4,12 +4,14 @@ test/bench/fleet runs the same events with thousands of holders.
 """
 import contextlib
 import os
+import pathlib
+import shutil
 import signal
 import subprocess
 import time
 
 from fleet.events import LEASE_S, outlast_leases
-from fleet.holders import Fleet
+from fleet.holders import C_HOLDER, Fleet
 from lib import cases, ports, steady
 from lib import cell as cells
 from lib.cases import case
@@ -73,6 +75,56 @@ def failover_without_handshakes():
         c.chubby("member", "can-stop", "--wait", str(follower))
         assert time.monotonic() - began >= 5, "can-stop left the clients no time"
         wait_for_standbys(c, [old], cases.bound(1))
+
+
+@case
+def removed_ca():
+    """a holder whose old certificate is refused returns straight to the master with its renewed
+    one, and a holder whose renewed certificate is invalid too reuses its connections"""
+    with new_cell(tls=True) as c:
+        master = c.wait_master()
+        followers = [i for i in c.first_machines() if i != master]
+        old, new = c.path("old-ca"), shutil.copytree(c.tls_of("authority"), c.path("new-ca"))
+        bundle = f"{c.tls_of('authority')}/clients-ca.crt"
+        c.pki("init", old, "--cell", c.name)
+        for source, target in (f"{old}/clients-ca.crt", new), (bundle, old):
+            with open(f"{target}/clients-ca.crt", "ab") as file:
+                file.write(pathlib.Path(source).read_bytes())
+
+        def trust(source):
+            for i in c.first_machines():
+                os.rename(shutil.copy(source, c.path("bundle")),
+                          f"{c.tls_of(i)}/client-port/ca.crt")
+
+        def start_holders(name, count):
+            tls = c.tls_of(name)
+            c.pki("issue", "client", name, "--pki", old, "--out", tls)
+            trust(f"{old}/clients-ca.crt")
+            wait_for("the old CA to be trusted", lambda: all(
+                c.chubby("ls", "/ls/local", tls=tls, servers=c.clients_at(i),
+                         check=False).returncode == 0 for i in c.first_machines()))
+            command = "env", f"CHUBBY_TLS={tls}", *C_HOLDER
+            return Fleet(c, command, name).start(count, apart_ms=250)
+
+        holders = start_holders("renewed", 8)
+        c.pki("renew", c.tls_of("renewed"), "--pki", new)
+        before = settled_handshakes(c, followers), handshakes(c, [master])
+        with steady.unless_stalled() as expect:
+            trust(bundle)
+            outlast_leases()
+            opened = handshakes(c, followers) - before[0], handshakes(c, [master]) - before[1]
+            # A holder whose handshake is slow also asks the followers.
+            expect(opened[0] < holders.count <= opened[1],
+                   f"handshakes at the followers and the master: {opened}")
+        assert_kept(holders)
+
+        holder = start_holders("invalid", 1)
+        c.pki("renew", c.tls_of("invalid"), "--pki", old)
+        before = handshakes(c, c.first_machines())
+        trust(bundle)
+        wait_for("the lease to lapse", lambda: holder.seen()["lapsed"])
+        opened = handshakes(c, c.first_machines()) - before
+        assert opened <= 2 * len(c.first_machines()), f"{opened} handshakes"
 
 
 @cases.nightly_case
