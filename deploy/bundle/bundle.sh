@@ -53,14 +53,15 @@ bundle_prepare() # ARCH WORK
 } >&2
 
 # Prints where the bundle keeps a library. The parts of glibc work only with their own loader, so
-# they are in a directory that the host's loader does not search.
+# they are in a directory that the host's loader does not search. No loader searches lib/chubby
+# itself, where an earlier archive may have left its glibc.
 bundle_path() # LIBRARY
 {
 	case ${1##*/} in
 	ld-linux*) echo lib/chubby/ld.so ;;
 	lib[cm].so.* | libdl.so.* | libpthread.so.* | librt.so.* | libresolv.so.* | libmvec.so.* | \
 		libutil.so.* | libanl.so.*) echo "lib/chubby/glibc/${1##*/}" ;;
-	*) echo "lib/chubby/${1##*/}" ;;
+	*) echo "lib/chubby/other/${1##*/}" ;;
 	esac
 }
 
@@ -76,13 +77,13 @@ bundle_make() # DIRECTORY PROGRAM...
 		echo "cannot list the libraries of $daemon: is it for another processor?" >&2
 		return 1
 	fi
-	mkdir -p "$top"/{bin,lib/chubby/glibc,share/chubby}
+	mkdir -p "$top"/{bin,lib/chubby/{glibc,other},share/chubby}
 	install "$tool" "$top/bin/chubby"
 	"${bundle_tool_prefix}objcopy" --compress-debug-sections "$daemon" "$server"
 	# Unlike a RUNPATH, an RPATH applies to indirect libraries, and overrides LD_LIBRARY_PATH.
 	patchelf --remove-rpath "$server"
 	# shellcheck disable=SC2016 # the loader expands it
-	patchelf --force-rpath --set-rpath '$ORIGIN' "$server"
+	patchelf --force-rpath --set-rpath '$ORIGIN/other' "$server"
 	for library in "${bundle_libraries[@]}"; do
 		install "$library" "$top/$(bundle_path "$library")"
 		[[ $(readelf --sections "$library") != *.debug_info* ]] ||

@@ -98,7 +98,7 @@ int main(int argc, char **argv)
 	const char *started_as = (const char *)getauxval(AT_EXECFN);
 	char self[PATH_MAX], loader[PATH_MAX + 32], server[PATH_MAX + 32];
 	char argv0[] = "--argv0", library_path[] = "--library-path";
-	char origin[] = "$ORIGIN/glibc:$ORIGIN";
+	char origin[] = "$ORIGIN/glibc:$ORIGIN/other";
 	/* The server restarts itself by its argv[0], and `chubbyd reload` skips these words. */
 	char *const first[] = {loader, argv0, self, library_path, origin, server};
 	const size_t first_count = sizeof(first) / sizeof(first[0]);

@@ -200,6 +200,18 @@ def loader_choice(b):
 
 
 @case
+def over_old_archive(b):
+    """the glibc that an earlier archive has left in the same directory is not loaded"""
+    top = f"{archive_root(b)}/opt"
+    shutil.copytree(f"{top}/lib/chubby/glibc", f"{top}/lib/chubby", dirs_exist_ok=True)
+    for bundled in "01":
+        r = subprocess.run([f"{top}/bin/chubbyd", "--version"], check=True, capture_output=True,
+                           env={"LD_DEBUG": "libs", "CHUBBYD_BUNDLED_GLIBC": bundled}, text=True)
+        loaded = re.findall(r"calling init: (.*)/libc.so.6", r.stderr)[-1]
+        assert not os.path.samefile(loaded, f"{top}/lib/chubby"), bundled
+
+
+@case
 def preloaded_library(b):
     """a preloaded library gets the host's glibc, the bundled libstdc++ and the same environment"""
     top, room = native_archive(b), tempfile.mkdtemp(dir=b.room)
@@ -211,7 +223,8 @@ def preloaded_library(b):
     run("cc", "-shared", "-fPIC", "-o", f"{room}/agent.so", f"{room}/agent.c", f"-L{room}",
         f"-Wl,--no-as-needed,--enable-new-dtags,-rpath,{room}", "-l:libstdc++.so.6")
     said = run(f"{top}/bin/chubbyd", "--version", env={"LD_PRELOAD": f"{room}/agent.so"})
-    assert f"{top}/lib/chubby/libstdc++" in said and f"{top}/lib/chubby/glibc" not in said, said
+    assert f"{top}/lib/chubby/other/libstdc++" in said, said
+    assert f"{top}/lib/chubby/glibc" not in said, said
     assert "\nLD_" not in said, said
 
 
