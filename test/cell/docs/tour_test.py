@@ -38,7 +38,7 @@ def form(line):
 
 
 class Shell:
-    def __init__(self, env, cwd):
+    def __init__(self, env, cwd=TOP):
         statuses, writer = os.pipe()
         self.process = subprocess.Popen(["bash"], env=env, cwd=cwd, text=True, pass_fds=[writer],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE,
