@@ -120,7 +120,7 @@ def removed_ca():
 
         holder = start_holders("invalid", 1)
         c.pki("renew", c.tls_of("invalid"), "--pki", old)
-        before = handshakes(c, c.first_machines())
+        before = settled_handshakes(c, c.first_machines())
         trust(bundle)
         wait_for("the lease to lapse", lambda: holder.seen()["lapsed"])
         opened = handshakes(c, c.first_machines()) - before
