@@ -38,7 +38,8 @@ def build_library(tree: Path) -> None:
     subprocess.run(["protoc", "-Iproto", "--nanopb_out=generated",
                     *find("proto/chubby/**/*.proto")], cwd=tree, check=True)
     for source in find("daemon/cell/**/*.c", "daemon/codec/*.c", "daemon/znode/*.c",
-                       "libchubby/base/**/*.c", "libchubby/wire/fields*.c", "libchubby/wire/path.c"):
+                       "libchubby/base/**/*.c", "libchubby/wire/fields*.c",
+                       "libchubby/wire/path.c"):
         subprocess.run([*CC, "-c", source, "-o", source.replace("/", "_") + ".o"],
                        cwd=tree, check=True)
     subprocess.run(["ar", "rcs", "cell.a", *find("*.o")], cwd=tree, check=True)
