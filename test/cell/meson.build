@@ -457,7 +457,7 @@ endif
 # where time bounds are enforced.
 timed_tests = ['cache-long', 'claim_crowd', 'claim_crowd-long', 'full_cell-long', 'shards',
   'slow_handshakes-long', 'thin_links-long', 'watch-long', 'web_views-long', 'zookeeper-neighbours',
-  'hold_service']
+  'hold_service', 'machines-13', 'packages']
 
 foreach row : cell_tests
   name = row[0]

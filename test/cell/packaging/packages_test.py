@@ -112,7 +112,6 @@ def prepare(at):
     packages = os.environ.get("CHUBBY_PACKAGES")
     if packages is None:
         packages = f"{at}/built"
-        # In the release gate, this build shares the processors with five other tests that compile.
         run(f"{TOP}/deploy/package", "--out", packages, timeout=2400)
     root = os.environ.get("CHUBBY_ROOT")
     if root is None:
