@@ -165,6 +165,8 @@
             <configLocation>checkstyle.xml</configLocation>
             <sourceDirectories>${project.basedir}</sourceDirectories>
             <excludes>**/target/**</excludes>
+            <!-- The license's resource directory contains the checkout and its builds. -->
+            <includeResources>false</includeResources>
           </configuration>
         </plugin>
       </plugins>
