@@ -314,6 +314,7 @@ cell_tests = [
     'upgrade replaced zookeeper snapshots made_anew --release 0.3.0'],
   ['upgrade-0.4.0',    'nightly', 1200, 'storm worker', 'upgrade replaced snapshots --release 0.4.0'],
   ['upgrade-0.5.0',    'nightly', 1200, 'storm worker', 'upgrade replaced snapshots --release 0.5.0'],
+  ['upgrade-0.6.0',    'nightly', 1200, 'storm worker', 'upgrade replaced snapshots --release 0.6.0'],
   ['upgrade-0.2.1',    'nightly', 1200, 'events storm worker',
     'upgrade replaced numbered_nodes snapshots watches made_anew --release 0.2.1'],
   ['watch-long',       'nightly', 1800, 'watchers', 'watch'],

@@ -17,7 +17,7 @@ GO_DRIVER = "libchubby/go/internal/cmd/driver"
 JAVA_TESTS = "libchubby/java/client/src/test/java"
 # The old product is not extracted, so no test can use it by mistake. Tests run the examples of the
 # old manual, and C programs are compiled with the old header, like an installed application.
-OLD = ["test", "docs", "proto", "README.md", "deploy/releases", "cli/*.1", "libchubby/chubby.h",
+OLD = ["test", "docs", "proto", "README.md", "deploy/releases", "cli/*.1", "libchubby/chubby*.h",
        "libchubby/base/check.*", "libchubby/examples", "libchubby/go/*_test.go", GO_DRIVER,
        JAVA_TESTS]
 NEW_BUILD = ["cli", "daemon", "meson-info", "libchubby/libchubby.so", "libchubby/libchubby.so.0"]
@@ -26,6 +26,7 @@ C_PROGRAMS = {
     "async": "library/async*.c programs/waiter.c programs/want.c",
     "claim_library": "claims/claim_library.c ../../libchubby/base/check.c",
     "events": "events/events*.c programs/waiter.c programs/want.c",
+    "hold_orders": "holds/orders.c programs/want.c",
     "holder": "programs/holder.c programs/history.c",
     "recipes": "recipes/recipes.c ../../libchubby/base/check.c",
     "several": "files/several*.c",
@@ -80,8 +81,8 @@ def fill(top: Path) -> None:
     add_go(top)
     shutil.copy(Path(__file__).with_name("java_launcher.py"), top / "test/lib/java.py")
     for name, patterns in C_PROGRAMS.items():
-        compile_c(top, f"test/cell/{name}",
-                  [path for p in patterns.split() for path in top.glob(f"test/cell/{p}")])
+        groups = [list(top.glob(f"test/cell/{p}")) for p in patterns.split()]
+        compile_c(top, f"test/cell/{name}", sum(groups, []) if groups[0] else [])
     compile_c(top, "test/cell/libstall_shim.so", [top / "test/cell/programs/stall_shim.c"],
               "-shared", "-fPIC")
     for name in C_EXAMPLES:
