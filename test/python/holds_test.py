@@ -156,7 +156,7 @@ def requests_on_one_thread():
         second.close()
 
     async def blocks_the_loop():
-        client.lock(where).acquire(timeout=0.01)
+        client.lock(where).acquire(timeout=PATIENCE_S)
 
     async def test(_):
         with client.lock(where), raises(AlreadyHeld):
