@@ -45,14 +45,19 @@ struct pair {
 	char address_a[32], address_b[32];
 };
 
-/* A port that is free at the moment: two replicas must know each other's before either listens. */
+/* Two replicas must know each other's port before either listens. The socket stays bound until the
+ * program exits, so that the kernel gives the port to nobody else while a replica is closed. It
+ * does not listen, so connections are refused, and a replica can bind the same port. */
 static void free_address(char address[32])
 {
-	const struct net_config config = config_of(9, CELL_LOW, "127.0.0.1:0", 8, "127.0.0.1:1");
-	struct net *n = open_net(&config);
+	struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+	socklen_t size = sizeof(at);
+	const int fd = socket(AF_INET, SOCK_STREAM, 0), yes = 1;
 
-	snprintf(address, 32, "127.0.0.1:%d", net_peer_port(n));
-	net_close(n);
+	assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)), 0);
+	assert_int_equal(bind(fd, (struct sockaddr *)&at, size), 0);
+	assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &size), 0);
+	snprintf(address, 32, "127.0.0.1:%d", ntohs(at.sin_port));
 }
 
 static void open_a(struct pair *p)
