@@ -379,8 +379,8 @@ static int client_run(const struct cli *c, const struct storage *s, const struct
 	}
 	if (ended == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0)
 		return 0;
-	say("%s could not install the fence: check the URL and that its user owns the database; "
-	    "it is safe to try again",
+	say("%s could not install the fence: check the URL and that its user owns the database "
+	    "or the schema chubby; it is safe to try again",
 	    s->program);
 	return 1;
 }

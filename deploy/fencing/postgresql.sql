@@ -2,7 +2,13 @@
 -- Run it in one transaction. Then GRANT USAGE ON SCHEMA chubby to everybody who writes.
 
 SELECT pg_advisory_xact_lock(hashtext('chubby fence install'));
-CREATE SCHEMA IF NOT EXISTS chubby;
+-- Even with IF NOT EXISTS, CREATE SCHEMA needs a privilege that the schema's owner may lack.
+DO $$
+BEGIN
+    IF to_regnamespace('chubby') IS NULL THEN
+        CREATE SCHEMA IF NOT EXISTS chubby;
+    END IF;
+END $$;
 -- /ls/local/X is an alias of the first /ls/CELL/X that passes the fence. The rows of such a pair
 -- name each other in other_name, and the row of the real name has the largest token of both.
 -- other_name is empty for a name without a partner, and NULL until the fence has looked for one.
@@ -190,11 +196,17 @@ DECLARE
     gate bigint := hash::bit(63)::bigint;
     high_key integer := (hash << 64)::bit(31)::integer | 1;
     low_key integer := (hash << 96)::bit(31)::integer & -2;
-    idle text := current_setting('idle_in_transaction_session_timeout');
+    own text := current_setting('idle_in_transaction_session_timeout');
+    -- An earlier call in this transaction has noted the timeout that it set, and the connection's
+    -- own timeout. Only the latter limits this call.
+    noted text := current_setting('chubby.idle_timeouts', true);
 BEGIN
-    IF idle_ms <> 0 AND (idle = '0' OR idle::interval > idle_ms * interval '1ms') THEN
-        idle := set_config('idle_in_transaction_session_timeout', idle_ms::text, true);
+    IF own = split_part(noted, ' ', 1) THEN
+        own := split_part(noted, ' ', 2);
     END IF;
+    noted := set_config('chubby.idle_timeouts', set_config('idle_in_transaction_session_timeout',
+        CASE WHEN idle_ms <> 0 AND (own = '0' OR own::interval > idle_ms * interval '1ms')
+            THEN idle_ms::text ELSE own END, true) || ' ' || own, true);
     IF $2 > 0 AND $1 <> '' AND NOT (
         pg_try_advisory_xact_lock_shared(high_key, ($2 >> 31)::bit(32)::integer)
         AND pg_try_advisory_xact_lock_shared(low_key, ($2 & 2147483647)::integer)
@@ -217,7 +229,8 @@ BEGIN
         AND pg_try_advisory_xact_lock_shared((hash << 96)::bit(31)::integer & -2,
                                              ($2 & 2147483647)::integer)
         AND pg_try_advisory_xact_lock(hash::bit(63)::bigint)
-        AND set_config('idle_in_transaction_session_timeout', '12000', true) IS NOT NULL THEN
+        AND set_config('idle_in_transaction_session_timeout', '12000', true) IS NOT NULL
+        AND set_config('chubby.idle_timeouts', '12s 0', true) IS NOT NULL THEN
         CALL chubby.enter_fence($1, $2);
     ELSE
         CALL chubby.take_fence($1, $2, 12000);

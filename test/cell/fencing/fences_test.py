@@ -153,6 +153,9 @@ def postgresql():
         s.run("CREATE TABLE t (v int); CREATE TRIGGER fenced BEFORE INSERT ON t "
               f"FOR EACH ROW EXECUTE FUNCTION chubby.fenced('{LOCK}')")
         fails("FOR EACH STATEMENT", s.transaction, token, "INSERT INTO t VALUES (1)")
+        s.run("DROP SCHEMA chubby CASCADE; CREATE SCHEMA chubby AUTHORIZATION writer")
+        fence("install", s.url().replace("postgres@", "writer@"))  # It may not create schemas.
+        w.write(token, 1)
         s.run("CREATE ROLE owner LOGIN PASSWORD %s", SECRET)
         s.run("""CREATE DATABASE "it's host=x" OWNER owner""")
         with open(f"{s.room}/data/pg_hba.conf", "w") as f:
@@ -227,6 +230,10 @@ def mariadb():
         assert "denied" in fence("install", url, status=1).stderr
         s.run("GRANT ALL ON chubby.* TO writer@localhost")
         fence("install", url)
+        s.run("CREATE OR REPLACE DATABASE chubby CHARACTER SET latin1")
+        fence("install", url)  # An administrator has created the database.
+        w.transaction(None, "CALL chubby.fence('/ls/local/日本', 2)")
+        fails("too old", w.run, s.begin_evicting, "/ls/local/日本", 1)
         # The option file still names the socket, but the password of the URL wins.
         with open(f"{s.room}/.my.cnf", "w") as f:
             f.write(f"[client]\nsocket={s.socket}\npassword=a\n[mariadb-client]\npassword=b\n")
