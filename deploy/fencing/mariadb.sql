@@ -42,8 +42,24 @@ BEGIN
     END IF;
 END";
 
+-- MariaDB has no aborted state for transactions. So when chubby.begin_fenced() or
+-- chubby.take_fence() fails, it leaves a read-only transaction open, in which the caller's writes
+-- fail. The savepoint chubby_rejected tells that transaction apart from those of the caller.
+-- This procedure replaces it with a writable one, and leaves any other transaction alone.
+EXECUTE IMMEDIATE "
+CREATE OR REPLACE PROCEDURE chubby.reopen(OUT is_reopened BOOL)
+BEGIN
+    DECLARE EXIT HANDLER FOR 1305 SET is_reopened = FALSE;
+
+    RELEASE SAVEPOINT chubby_rejected;
+    ROLLBACK AND NO CHAIN NO RELEASE;
+    START TRANSACTION;
+    SET is_reopened = TRUE;
+END";
+
 -- This is the fence for a transaction that has just begun:
 --   CALL chubby.fence('/ls/local/job', TOKEN);
+-- The transaction belongs to the caller, so it stays open and writable after an error.
 -- Each row is first touched by an INSERT. A search for a missing row would lock a gap of the index,
 -- and so block other locks. A SELECT without FOR UPDATE would take the snapshot too early.
 EXECUTE IMMEDIATE "
@@ -64,17 +80,26 @@ passing: BEGIN
             'the fence needs a lock name of 1 to 700 characters, and a token from 1 to 2^63 - 1';
     END IF;
     LOOP
-        -- The row stays locked until the transaction ends, so a newer holder waits for that end.
-        INSERT INTO chubby.fences VALUES (wanted, new_token, 1) ON DUPLICATE KEY UPDATE
-            uses = uses + (token = new_token AND alias_of <=> '');
-        -- The count is 2 only for a changed row: for a known token, under a name that is no alias.
-        IF ROW_COUNT() = 2 THEN
-            LEAVE passing;
-        END IF;
         BEGIN
             DECLARE seen BIGINT UNSIGNED;
             DECLARE target, alias VARCHAR(710) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin;
+            -- The transaction is read-only. The caller may be trying again after a rejection.
+            DECLARE EXIT HANDLER FOR 1792 BEGIN
+                DECLARE is_reopened BOOL;
 
+                CALL chubby.reopen(is_reopened);
+                IF NOT is_reopened THEN
+                    RESIGNAL;
+                END IF;
+            END;
+
+            -- The row stays locked until the transaction ends, so a newer holder waits until then.
+            INSERT INTO chubby.fences VALUES (wanted, new_token, 1) ON DUPLICATE KEY UPDATE
+                uses = uses + (token = new_token AND alias_of <=> '');
+            -- The count is 2 only for a changed row: a known token, under a name that is no alias.
+            IF ROW_COUNT() = 2 THEN
+                LEAVE passing;
+            END IF;
             CALL chubby.add_spacer(wanted);
             SELECT token, alias_of INTO seen, target FROM chubby.fences
                 WHERE `lock` = wanted FOR UPDATE;
@@ -107,26 +132,46 @@ END";
 
 -- This replaces START TRANSACTION, and so saves a round trip:
 --   CALL chubby.begin_fenced('/ls/local/job', TOKEN);
+-- The parameters are text, because a failed conversion of an argument would bypass the handler.
 EXECUTE IMMEDIATE "
 CREATE OR REPLACE PROCEDURE chubby.begin_fenced(
-    IN wanted VARCHAR(701) CHARACTER SET utf8mb4, IN new_token BIGINT UNSIGNED)
+    IN wanted LONGTEXT CHARACTER SET utf8mb4, IN new_token LONGTEXT CHARACTER SET utf8mb4)
     MODIFIES SQL DATA
 passing: BEGIN
+    DECLARE presented BIGINT UNSIGNED;
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
+        ROLLBACK AND NO CHAIN NO RELEASE;
+        START TRANSACTION READ ONLY;
+        SAVEPOINT chubby_rejected;
+        RESIGNAL;
+    END;
+
     IF @@in_transaction THEN
-        -- START TRANSACTION would commit what was written without the fence.
-        SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
-            'a transaction is open already: roll it back before chubby.begin_fenced()';
+        BEGIN
+            -- START TRANSACTION would commit what was written without the fence.
+            DECLARE EXIT HANDLER FOR 1305 SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
+                'a transaction was open already, and has been rolled back: '
+                'call chubby.begin_fenced() in place of START TRANSACTION';
+
+            RELEASE SAVEPOINT chubby_rejected;
+        END;
     END IF;
+    BEGIN
+        -- An invalid token becomes NULL, which chubby.fence() reports.
+        DECLARE CONTINUE HANDLER FOR SQLEXCEPTION, SQLWARNING BEGIN END;
+
+        SET presented = new_token;
+    END;
     START TRANSACTION;
-    IF new_token BETWEEN 1 AND 9223372036854775807 AND CHAR_LENGTH(wanted) BETWEEN 1 AND 700 THEN
-        INSERT INTO chubby.fences VALUES (wanted, new_token, 1) ON DUPLICATE KEY UPDATE
-            uses = uses + (token = new_token AND alias_of <=> '');
+    IF presented BETWEEN 1 AND 9223372036854775807 AND CHAR_LENGTH(wanted) BETWEEN 1 AND 700 THEN
+        INSERT INTO chubby.fences VALUES (wanted, presented, 1) ON DUPLICATE KEY UPDATE
+            uses = uses + (token = presented AND alias_of <=> '');
         IF ROW_COUNT() = 2 THEN
             LEAVE passing;
         END IF;
         CALL chubby.add_spacer(wanted);
     END IF;
-    CALL chubby.fence(wanted, new_token);
+    CALL chubby.fence(LEFT(wanted, 701), presented);
 END";
 
 -- The next two procedures give chubby.take_fence() its access to the table. The occupant of a fence
@@ -169,34 +214,66 @@ END";
 -- Each transaction begins with this call, in place of START TRANSACTION:
 --   CALL chubby.take_fence('/ls/berlin/job', TOKEN, 12000);
 -- It sets the idle timeout, evicts older holders that block the fence, and passes the fence. It has
--- only the rights of its caller. MariaDB has no settings that end with a transaction, so the
--- timeouts remain set for the connection.
+-- only the rights of its caller, who may have been granted each procedure separately. It therefore
+-- repeats the error handling of chubby.begin_fenced() instead of calling a further procedure.
 EXECUTE IMMEDIATE "
 CREATE OR REPLACE PROCEDURE chubby.take_fence(
-    IN wanted VARCHAR(701) CHARACTER SET utf8mb4, IN new_token BIGINT UNSIGNED,
-    IN idle_ms INT UNSIGNED)
+    IN wanted LONGTEXT CHARACTER SET utf8mb4, IN new_token LONGTEXT CHARACTER SET utf8mb4,
+    IN idle_ms LONGTEXT CHARACTER SET utf8mb4)
     MODIFIES SQL DATA SQL SECURITY INVOKER
 passing: BEGIN
-    DECLARE idle BIGINT DEFAULT (idle_ms + 999) DIV 1000;
+    DECLARE idle, own_idle, own_read, own_write BIGINT;
     DECLARE usual BIGINT DEFAULT @@innodb_lock_wait_timeout;
     DECLARE deadline BIGINT DEFAULT UNIX_TIMESTAMP(SYSDATE()) + usual;
     -- The caller's own timeouts must leave time for the eviction. InnoDB waits for whole seconds.
     DECLARE grace, seconds BIGINT
         DEFAULT IF(NULLIF(@@max_statement_time, 0) < 2, 0, LEAST(1, usual));
-    DECLARE settled, seen, occupant BIGINT UNSIGNED;
+    DECLARE presented, settled, seen, occupant BIGINT UNSIGNED;
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
+        ROLLBACK AND NO CHAIN NO RELEASE;
+        START TRANSACTION READ ONLY;
+        SAVEPOINT chubby_rejected;
+        RESIGNAL;
+    END;
 
     IF @@in_transaction THEN
-        SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
-            'a transaction is open already: roll it back before chubby.take_fence()';
+        BEGIN
+            DECLARE EXIT HANDLER FOR 1305 SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
+                'a transaction was open already, and has been rolled back: '
+                'call chubby.take_fence() in place of START TRANSACTION';
+
+            RELEASE SAVEPOINT chubby_rejected;
+        END;
+        ROLLBACK AND NO CHAIN NO RELEASE;
     END IF;
-    IF idle > 0 THEN
-        -- The network timeouts cover a client that is paused while it sends or receives.
-        SET idle_write_transaction_timeout = LEAST(idle, COALESCE(
-                NULLIF(@@idle_write_transaction_timeout, 0), NULLIF(@@idle_transaction_timeout, 0),
-                @@wait_timeout)),
-            net_read_timeout = LEAST(idle, @@net_read_timeout),
-            net_write_timeout = LEAST(idle, @@net_write_timeout);
+    BEGIN
+        -- An invalid number becomes NULL.
+        DECLARE CONTINUE HANDLER FOR SQLEXCEPTION, SQLWARNING BEGIN END;
+
+        SET presented = new_token;
+        SET idle = IFNULL(idle_ms, 0);
+    END;
+    IF idle IS NULL THEN
+        SIGNAL SQLSTATE '22023'
+            SET MESSAGE_TEXT = 'the fence needs an idle timeout in milliseconds, or 0 for none';
     END IF;
+    SET idle = IF(idle > 0, (idle + 999) DIV 1000, NULL);
+    -- MariaDB has no settings that end with a transaction, so the timeouts remain set. A timeout
+    -- that still has the value @chubby_set_X comes from an earlier call, and must not limit this
+    -- one. @chubby_own_X is the connection's own value. The clients use these variables too.
+    SET own_idle = IF(@@idle_write_transaction_timeout = @chubby_set_idle,
+            @chubby_own_idle, @@idle_write_transaction_timeout),
+        own_read = IF(@@net_read_timeout = @chubby_set_read, @chubby_own_read, @@net_read_timeout),
+        own_write = IF(@@net_write_timeout = @chubby_set_write,
+            @chubby_own_write, @@net_write_timeout);
+    -- The network timeouts cover a client that is paused while it sends or receives.
+    SET idle_write_transaction_timeout = IFNULL(LEAST(idle, COALESCE(
+            NULLIF(own_idle, 0), NULLIF(@@idle_transaction_timeout, 0), @@wait_timeout)), own_idle),
+        net_read_timeout = IFNULL(LEAST(idle, own_read), own_read),
+        net_write_timeout = IFNULL(LEAST(idle, own_write), own_write);
+    SET @chubby_own_idle = own_idle, @chubby_set_idle = @@idle_write_transaction_timeout,
+        @chubby_own_read = own_read, @chubby_set_read = @@net_read_timeout,
+        @chubby_own_write = own_write, @chubby_set_write = @@net_write_timeout;
     FOR attempt IN 1 .. 9223372036854775807 DO
         BEGIN
             -- These are a lock wait timeout and a deadlock.
@@ -206,18 +283,13 @@ passing: BEGIN
                     RESIGNAL;
                 END IF;
             END;
-            -- A rejected holder must not keep the row locked.
-            DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
-                ROLLBACK AND NO CHAIN NO RELEASE;
-                RESIGNAL;
-            END;
 
             SET STATEMENT innodb_lock_wait_timeout = seconds FOR
-                CALL chubby.occupy(wanted, new_token);
+                CALL chubby.occupy(LEFT(wanted, 701), presented);
             LEAVE passing;
         END;
         CALL chubby.find_occupant(wanted, settled, seen, occupant);
-        IF seen < new_token AND occupant <> CONNECTION_ID() THEN
+        IF seen < presented AND occupant <> CONNECTION_ID() THEN
             BEGIN
                 -- The connection has ended already, or belongs to another user.
                 DECLARE CONTINUE HANDLER FOR 1094 BEGIN END;
@@ -231,7 +303,7 @@ passing: BEGIN
             SET seconds = 0;
         ELSE
             -- Once this token is committed, no older holder can pass the fence.
-            SET seconds = IF(settled >= new_token,
+            SET seconds = IF(settled >= presented,
                 GREATEST(deadline - UNIX_TIMESTAMP(SYSDATE()), 0), grace);
         END IF;
         DO SLEEP(IF(seconds = 0, 0.02, 0));

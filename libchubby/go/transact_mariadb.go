@@ -57,17 +57,19 @@ func (m *mariaSession) fence(ctx context.Context, l *Lock, o txOptions,
 	queue := fmt.Sprintf("'chubby %x'",
 		sha256.Sum224(fmt.Append(nil, token, l.handle.bytes))) // Shared holders have one token.
 	own := "'chubby " + rand.Text() + "'"
-	var idle, idleWrite int64
+	var idle, idleWrite, ownWrite int64
 	if o.idle > 0 {
+		// A timeout that chubby.take_fence() has left behind is not the connection's own.
 		err = tx.QueryRowContext(ctx, "SELECT @@idle_transaction_timeout, "+
-			"@@idle_write_transaction_timeout").Scan(&idle, &idleWrite)
+			"@@idle_write_transaction_timeout, IF(@@idle_write_transaction_timeout = @chubby_set_idle, "+
+			"@chubby_own_idle, @@idle_write_transaction_timeout)").Scan(&idle, &idleWrite, &ownWrite)
 	}
 	if err == nil && o.idle > 0 {
 		const set = "SET idle_transaction_timeout = %d, idle_write_transaction_timeout = %d"
 		limit := max(int64(o.idle/time.Second), 1)
 		m.undo = append(m.undo, fmt.Sprintf(set, idle, idleWrite))
 		_, err = tx.ExecContext(ctx,
-			fmt.Sprintf(set, min(cmp.Or(idle, limit), limit), min(idleWrite, limit)))
+			fmt.Sprintf(set, min(cmp.Or(idle, limit), limit), min(ownWrite, limit)))
 	}
 	if err != nil {
 		return "", l.fenceError(err, false)

@@ -245,6 +245,25 @@ def settings():
 
 
 @case
+def shared_connection():
+    """in MariaDB, blocks and direct calls of the fence do not limit each other"""
+    take, idle = "CALL chubby.take_fence(%s, %s, %s)", "SELECT @@idle_write_transaction_timeout"
+    for s, db in connections("mariadb"):
+        hold = held()
+        with raises(db.Error, "the fence needs"):
+            db.cursor().execute(take, (hold.fence_name, 0, 30000))
+        with fenced_transaction(db, hold, idle_timeout=600) as sql:
+            assert row(sql, idle) == [600]
+            sql.execute(ADD)
+        with raises(chubby.StaleToken):
+            add(db, held(1, hold.fence_name))
+        db.cursor().execute(ADD)  # The rejected block has left the connection writable.
+        db.commit()
+        db.cursor().execute(take, (hold.fence_name, hold.token, 90000))
+        assert row(db.cursor(), idle) == [90] and s.read(None) == 2
+
+
+@case
 def holds():
     """every kind of hold passes the fence, with its client's lease as the idle timeout"""
     def idle(hold):

@@ -108,23 +108,31 @@ class Postgresql(Dialect):
 
 
 class Mariadb(Dialect):
-    _SETTINGS = ("autocommit", "idle_write_transaction_timeout", "net_read_timeout",
-                 "net_write_timeout")
+    # The user variables tell the fence which of the timeouts an earlier call has set.
+    _SETTINGS = ("@@autocommit", "@@idle_write_transaction_timeout", "@@net_read_timeout",
+                 "@@net_write_timeout", "@chubby_set_idle", "@chubby_set_read", "@chubby_set_write")
     _restore = _release = ""
 
     def _variables(self, *names: str) -> list[int]:
+        """Returns -1 for a user variable that is not set."""
         with contextlib.closing(self.db.cursor()) as cursor:
-            cursor.execute("SELECT " + ", ".join(f"@@{name}" for name in names))
+            cursor.execute("SELECT " + ", ".join(f"IFNULL({name}, -1)" for name in names))
             row, = cursor.fetchall()
         return [int(value) for value in (row.values() if isinstance(row, Mapping) else row)]
 
     def in_transaction(self) -> bool:
-        return self._variables("in_transaction") != [0]
+        if self._variables("@@in_transaction") == [0]:
+            return False
+        try:  # The fence replaces the read-only transaction that it has left after an error.
+            self.execute("ROLLBACK TO chubby_rejected")
+        except self.module.Error:
+            return True
+        return False
 
     def begin(self, name: str, token: int, idle_ms: int) -> None:
         saved = dict(zip(self._SETTINGS, self._variables(*self._SETTINGS)))
         self._restore = "SET " + ", ".join(f"{key} = {value}" for key, value in saved.items())
-        if saved["autocommit"]:
+        if saved["@@autocommit"]:
             # After an ignored deadlock error, later statements would commit without the fence.
             self.execute("SET autocommit = 0")
         self.execute("CALL chubby.take_fence(%s, %s, %s)", (name, token, idle_ms))

@@ -1,5 +1,6 @@
 """chubby.take_fence() evicts older holders that block the fence, and nobody else. Every fence
-rejects a token below 1 and an empty name, also after an upgrade from an earlier release."""
+rejects a token below 1 and an empty name, also after an upgrade from an earlier release. A caller
+that ignores the fence's error cannot write, except where docs/fences.md says so."""
 import concurrent.futures
 import contextlib
 import hashlib
@@ -7,12 +8,13 @@ import itertools
 import subprocess
 import threading
 
-from fences import another, fails, started, steps, storages
+from fences import another, fails, install_released, started, storages
 from lib import cases
 from lib import cell as cells
 from lib.cases import case
 
 LOCK = storages.LOCK
+ADD = "UPDATE number SET value = value + 1"
 BESIDE = concurrent.futures.ThreadPoolExecutor(16)
 # The lower half of these tokens wraps around after the first one.
 TOKENS = itertools.count((900_000 << 31) - 1)
@@ -147,6 +149,92 @@ def checked(dialect):
         yield s
 
 
+def postgresql_longer_timeouts(s):
+    """Only the connection's own timeout limits a call, even within one transaction."""
+    for own, longer in ("0", "10min"), ("5min", "5min"):
+        client, token = another(s, "writer"), next(TOKENS)
+        client.run(f"SET idle_in_transaction_session_timeout = '{own}'")
+        client.run("BEGIN")
+        for idle, wanted in ("", "12s"), (", 600000", longer), ("", "12s"), (", 0", own):
+            client.run(f"CALL chubby.take_fence(%s, %s{idle})", LOCK, token)
+            assert client.run("SHOW idle_in_transaction_session_timeout") == [(wanted,)], idle
+        client.run("COMMIT")
+
+
+def postgresql_ignored_errors(s):
+    """The aborted transaction stops later writes. Without one, only the guard trigger does."""
+    token = next(TOKENS)
+    call = f"CALL chubby.take_fence('{LOCK}', {token - 1}); {ADD};"
+    for is_guarded in False, True:
+        for script, option, is_aborted in ((f"BEGIN; {call} COMMIT;", "off", True),
+                                           (f"BEGIN; {call} COMMIT;", "on", False),
+                                           (call, "off", False)):
+            s.write(token, 0)
+            subprocess.run(["psql", "-X", f"-vON_ERROR_ROLLBACK={option}", s.url()],
+                           input=script, text=True, capture_output=True, check=True)
+            assert s.read(token) == (0 if is_aborted or is_guarded else 1), (script, option)
+        s.run("CREATE OR REPLACE TRIGGER fenced BEFORE UPDATE ON number "
+              f"FOR EACH STATEMENT EXECUTE FUNCTION chubby.fenced('{LOCK}')")
+
+
+def mariadb_longer_timeouts(s):
+    """Only the connection's own timeouts limit a call, also if they change between calls."""
+    client = another(s, "writer")
+    for setting, idle_ms, wanted in (
+            ("", 12000, (12, 12, 12)), ("", 600000, (600, 30, 60)), ("", 20000, (20, 20, 20)),
+            ("", 0, (0, 30, 60)), ("idle_transaction_timeout = 40", 600000, (40, 30, 60)),
+            ("idle_write_transaction_timeout = 25, net_read_timeout = 15", 12000, (12, 12, 12)),
+            ("", 600000, (25, 15, 60))):
+        if setting:
+            client.run(f"SET {setting}")
+        client.begin_fenced = Mariadb.take.format(idle_ms)
+        assert client.transaction(next(TOKENS), "SELECT @@idle_write_transaction_timeout, "
+                                  "@@net_read_timeout, @@net_write_timeout") == [wanted], idle_ms
+
+
+def mariadb_read_only(client):
+    for write in ADD, "INSERT INTO plain VALUES (1)":
+        fails("READ ONLY", client.run, write)
+
+
+def mariadb_ignored_errors(s, call, autocommit):
+    """Writes fail after each error, until the transaction ends or a fence is passed."""
+    client, token = another(s, "writer"), next(TOKENS)
+    client.run(f"SET autocommit = {autocommit}")
+    s.write(token, 0)
+    for name, bad in ((LOCK, None), (LOCK, ""), (LOCK, -1), (LOCK, f"{token}x"), (LOCK, 1e30),
+                      (None, token), ("", token), ("x" * 70000, token)):
+        client.run("ROLLBACK")
+        fails("the fence needs", client.run, call, name, bad)
+        mariadb_read_only(client)
+    client.run("BEGIN")
+    client.run(ADD)
+    fails("open already", client.run, call, LOCK, token)
+    mariadb_read_only(client)
+    for count, again in enumerate([(call, LOCK, token), (s.fence, LOCK, token), ("COMMIT",),
+                                   ("ROLLBACK",)]):
+        fails("too old", client.run, call, LOCK, token - 1)
+        mariadb_read_only(client)
+        assert s.read(token) == count, cases.violated("a rejected holder has written")
+        client.run(*again)
+        client.run(ADD)
+        client.run("COMMIT")
+    s.open(token)
+    client.run("SET innodb_lock_wait_timeout = 0")
+    fails("1205", client.run, call, LOCK, token)
+    mariadb_read_only(client)
+    client.run("SET innodb_lock_wait_timeout = 50")
+    waiting = BESIDE.submit(client.run, call, LOCK, token)
+    cells.wait_for("the wait", lambda: int(s.run(Mariadb.waiters)[0][0]))
+    s.run(f"KILL QUERY {client.db.thread_id()}")
+    fails("interrupted", waiting.result)
+    mariadb_read_only(client)
+    s.run("COMMIT")
+    client.run("START TRANSACTION READ ONLY")  # The fence must not replace the caller's own.
+    fails("READ ONLY", client.run, s.fence, LOCK, token)
+    client.db.close()
+
+
 @case
 def postgresql():
     """PostgreSQL: eviction, rights, the caller's own settings, and the keys of Go and Java"""
@@ -177,6 +265,8 @@ def postgresql():
                                  (low & ~1, token % (1 << 31))}
             assert s.run(show) == [("12s",)]
             s.run("COMMIT")
+        postgresql_longer_timeouts(s)
+        postgresql_ignored_errors(s)
 
 
 @case
@@ -201,6 +291,24 @@ def mariadb():
         new.run("UPDATE number SET value = 77")
         fails("open already", new.open, next(TOKENS))
         assert s.read(None) != 77
+        mariadb_longer_timeouts(s)
+
+
+@case
+def mariadb_errors():
+    """MariaDB: a caller that ignores an error cannot write, also after an upgrade from 0.7.0"""
+    with started("mariadb") as s:
+        install_released(s, "79e5a7a5")
+        s.run("CREATE TABLE plain (n int) ENGINE=MyISAM")
+        s.run("CREATE USER writer@localhost")
+        s.run("GRANT ALL ON demo.* TO writer@localhost")
+        for name in "take_fence", "occupy", "find_occupant", "begin_fenced", "fence":
+            s.run(f"GRANT EXECUTE ON PROCEDURE chubby.{name} TO writer@localhost")
+        s.write(50, 1)
+        s.install()
+        fails("too old", s.read, 49)
+        for call, autocommit in itertools.product((s.begin_fenced, s.begin_evicting), (0, 1)):
+            mariadb_ignored_errors(s, call, autocommit)
 
 
 def present(s, call, name, token):
@@ -219,17 +327,11 @@ def present(s, call, name, token):
 def invalid_arguments():
     """an upgraded fence of 0.6.0 keeps its tokens, and rejects what an expired holder presents"""
     invalid = [("(null)", 0), ("/ls/berlin/a", 0), ("b", -1), ("c", "0"), ("", 7)]
-    for script in "postgresql.sql", "mariadb.sql", "sqlite.sql", "redis.lua":
-        kind = script.split(".")[0]
-        older = subprocess.run(["git", "show", f"0079a632:deploy/fencing/{script}"], cwd=cells.TOP,
-                               capture_output=True, text=True)
-        if older.returncode != 0:
-            raise cases.Missing("this needs the git history")
+    for kind in "postgresql", "mariadb", "sqlite", "redis":
         with started(kind) as s:
             calls = [None] if kind == "redis" else [
                 call for call in (s.fence, s.begin_fenced, s.begin_evicting) if call]
-            for step in steps(s, older.stdout):
-                step()
+            install_released(s, "0079a632")
             s.write(50, 1)
             for name, token in invalid:
                 with contextlib.suppress(Exception):  # Some of the older fences store these.

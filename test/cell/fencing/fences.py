@@ -5,6 +5,7 @@ import glob
 import importlib
 import os
 import re
+import subprocess
 import sys
 
 from lib import cases
@@ -52,6 +53,17 @@ def steps(s, script):
     else:
         parts = re.findall(r'(?:"[^"]*"|[^";])+', script)
     return [functools.partial(s.run, part) for part in parts if part.strip()]
+
+
+def install_released(s, commit):
+    """Installs the fence of an earlier release."""
+    name = "redis.lua" if isinstance(s, storages.Redis) else f"{type(s).__name__.lower()}.sql"
+    script = subprocess.run(["git", "show", f"{commit}:deploy/fencing/{name}"], cwd=TOP,
+                            capture_output=True, text=True)
+    if script.returncode != 0:
+        raise cases.Missing("this needs the git history")
+    for step in steps(s, script.stdout):
+        step()
 
 
 def install_older(s):

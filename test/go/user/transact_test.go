@@ -189,6 +189,17 @@ func settings(s *scene) int {
 			s.Fatalf("the timeout went from %d to %d and %d", before, inside, after)
 		}
 	}
+	if s.dialect == chubby.MariaDB && s.form == "TransactContext" {
+		// A failed call leaves its timeout and a read-only transaction on the pooled connection.
+		if _, err := s.db.Exec("CALL chubby.take_fence('', 0, 30000)"); err == nil {
+			s.Fatal("the fence accepts the token 0")
+		}
+		s.is(s.transact(s.ctx, func(run execute) error {
+			return run("INSERT INTO entries SELECT 1 FROM dual " +
+				"WHERE @@idle_write_transaction_timeout <> 30")
+		}), nil)
+		return 1
+	}
 	return 0
 }
 

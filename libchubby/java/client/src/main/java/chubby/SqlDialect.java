@@ -215,20 +215,29 @@ abstract class SqlDialect {
 
         @Override
         void requireNoTransaction() throws SQLException {
-            if (!execute("SELECT @@in_transaction").get(0).equals("0")) {
-                throw alreadyOpen();
+            if (execute("SELECT @@in_transaction").get(0).equals("0")) {
+                return;
             }
+            try {
+                // This marks the read-only transaction that the fence has left after an error.
+                execute("RELEASE SAVEPOINT chubby_rejected");
+            } catch (SQLException e) {
+                throw e.getErrorCode() == ER_SP_DOES_NOT_EXIST ? alreadyOpen() : e;
+            }
+            db.rollback();
         }
 
         /** The network timeouts cover a client that is paused while it sends or receives. */
         @Override
         void begin(Connection guarded, Duration idleTimeout) throws SQLException {
             usual = execute("SELECT @@idle_write_transaction_timeout, @@net_read_timeout, "
-                    + "@@net_write_timeout, @@wait_timeout, @@idle_transaction_timeout, " + rival);
+                    + "@@net_write_timeout, @@wait_timeout, @@idle_transaction_timeout, " + rival
+                    + ", " + own("idle_write_transaction_timeout", "idle") + ", "
+                    + own("net_read_timeout", "read") + ", " + own("net_write_timeout", "write"));
             long seconds = idleTimeout.toSeconds();
             // The fence writes, so the first of the three idle timeouts overrides the other two.
             // Before the fence, wait_timeout frees the named lock of a paused client.
-            set(List.of(strictest(seconds, 0, 3, 4), strictest(seconds, 1), strictest(seconds, 2),
+            set(List.of(strictest(seconds, 6, 3, 4), strictest(seconds, 7), strictest(seconds, 8),
                     strictest(seconds, 3)));
             if (!usual.get(5).equals("0")) {
                 terminate(usual.get(5));
@@ -279,6 +288,12 @@ abstract class SqlDialect {
                     logFailedTermination(e);
                 }
             }
+        }
+
+        /** An expression for a timeout that ignores what chubby.take_fence() has left behind. */
+        private static String own(String setting, String suffix) {
+            return "IF(@@%1$s = @chubby_set_%2$s, @chubby_own_%2$s, @@%1$s)"
+                    .formatted(setting, suffix);
         }
 
         private long strictest(long seconds, int... columns) {

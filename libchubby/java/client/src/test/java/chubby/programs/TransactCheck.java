@@ -273,6 +273,14 @@ record TransactCheck(ChubbyClient client, String url) {
             String state = failure(db, lock, tx -> run(tx, ADD, "TRUNCATE missing"));
             assertTotal(5, lock);
             assertEquals("08007", state);
+            for (boolean autoCommit : new boolean[] {true, false}) {
+                // A failed call leaves its timeout and a read-only transaction on the connection.
+                db.setAutoCommit(autoCommit);
+                assertThrows(SQLException.class,
+                        () -> run(db, "CALL chubby.take_fence('', 0, 30000)"));
+                assertEquals("60", transact(db, lock,
+                        tx -> run(tx, "SELECT @@idle_write_transaction_timeout")));
+            }
         }
     }
 
