@@ -76,6 +76,19 @@ def invalid_arguments():
         raises(ValueError, "at least 1", mongodb_fence.transact, None, name, token, None)
 
 
+@case
+def ignored_rejection():
+    """a holder that ignores StaleToken is rejected again, and changes nothing"""
+    name, work = new_name(), []
+    old, new = fence(name, 5), fence(name, 6)
+    mongodb_fence.transact(db, name, 6, lambda _: None)
+    for _ in range(2):
+        raises(s3_fence.StaleToken, "older", old.update, append("stale"))
+        raises(s3_fence.StaleToken, "older", fence, name, 5)
+        raises(mongodb_fence.StaleToken, "older", mongodb_fence.transact, db, name, 5, work.append)
+    assert new.read() is None and not work, violated("a stale write")
+
+
 # ---- paused holders ------------------------------------------------------------------------------
 
 def pause(kind, after_s=None):
