@@ -6,7 +6,7 @@
  *
  *   OBTAINING ─┬─granted, no command─► HOLDING ──a signal──────────────────────────► exit
  *              └─granted─► RUNNING ─┬─the command exits────────────────────────────► exit
- *                                   └─…after a signal, or --wait-for-all─► WAITING
+ *                                   └─…by a signal or time limit, or --wait-for-all─► WAITING
  *   WAITING ──all that the command started has exited──────────────────────────────► exit
  *   HOLDING, RUNNING, WAITING ──the lock may be lost─► LOSING ──nothing is left────► exit 76
  *

@@ -14,12 +14,15 @@
 /* Shells end with this number plus that of the signal, after a command that a signal ended. */
 #define STATUS_OF_SIGNAL 128
 #define SIGNAL_ORDINARY_MAX 31 /* real-time signals have larger numbers */
+/* timeout(1) exits with this status once its own child has exited after the signal. */
+#define STATUS_OF_TIME_LIMIT 124
 
 bool status_tells_of_signal(int status)
 {
-	int signal_number = WIFEXITED(status) ? WEXITSTATUS(status) - STATUS_OF_SIGNAL : 0;
+	const int code = WIFEXITED(status) ? WEXITSTATUS(status) : 0;
 
-	return WIFSIGNALED(status) || (signal_number > 0 && signal_number <= SIGNAL_ORDINARY_MAX);
+	return WIFSIGNALED(status) || code == STATUS_OF_TIME_LIMIT ||
+	       (code > STATUS_OF_SIGNAL && code <= STATUS_OF_SIGNAL + SIGNAL_ORDINARY_MAX);
 }
 
 bool status_tells_of_stop(int status)

@@ -126,7 +126,7 @@ struct leftovers {
 };
 
 /* Tells whether the status of waitpid() shows a signal: one that ended the command, or a process
- * which it ran, as shells pass it on. */
+ * which it ran, as shells and timeout(1) report it. */
 bool status_tells_of_signal(int status);
 /* Does the same for the signals that ask programs to end. */
 bool status_tells_of_stop(int status);

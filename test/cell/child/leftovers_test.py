@@ -34,6 +34,7 @@ TOLD = "asked through its wrapper"
 ALL_TOLD = "asked with its process group"
 ANSWERED = "asked, and ended in order"
 STATUS = "with the status of a child that was killed"
+LIMITED = "with the status of timeout(1)"
 
 
 class Subject:
@@ -51,7 +52,8 @@ class Subject:
                 f.write(text)
         os.chmod(left, 0o755)
         first = 'trap "exit 0" TERM; ' if end == ANSWERED else ""
-        last = {ITSELF: "exit 0", STATUS: "exit 137"}.get(end, "exec sleep 600")
+        last = {ITSELF: "exit 0", STATUS: "exit 137", LIMITED: "exit 124"}.get(
+            end, "exec sleep 600")
         # Whatever inherits descriptor 9 has a lock on $RUNS.
         script = f'{first}exec 9<"$RUNS"; flock -s 9; {start} echo $$; read x; {last}'
         env = dict(CELL.env, GO=self.go, RUNS=self.runs, LEFT=left)
@@ -79,7 +81,7 @@ class Subject:
             return
         self.process.stdin.write("\n")
         self.process.stdin.flush()
-        if self.end in (ITSELF, STATUS):
+        if self.end in (ITSELF, STATUS, LIMITED):
             return
         cells.wait_for("sleep", lambda: name_of(self.command) == "sleep")
         if self.end == KILLED:
@@ -131,16 +133,16 @@ def outcomes(end, options=(), flock=False, awaited=False):
 @case
 def beside_flock():
     """the lock is free when nothing is left, where flock(1) says so too: after a signal, whoever
-    got it, and with --wait-for-all after each end"""
-    for end in KILLED, TOLD, ALL_TOLD, ANSWERED, STATUS, ITSELF:
+    got it, after a time limit, and with --wait-for-all after each end"""
+    for end in KILLED, TOLD, ALL_TOLD, ANSWERED, STATUS, LIMITED, ITSELF:
         theirs = outcomes(end, flock=True)
         ours = outcomes(end, ["--wait-for-all"] if end == ITSELF else [], awaited=True)
         for start in STARTS:
             alone, said, s = ours[start]
             assert alone and theirs[start][0], f"{start}, {end}: {alone}, {theirs[start][0]}"
             assert "still run" in said and s.path in said, f"{start}, {end}: {said}"
-            want = {ITSELF: 0, ANSWERED: 0, STATUS: 137, KILLED: -signal.SIGKILL}.get(
-                end, -signal.SIGTERM)
+            want = {ITSELF: 0, ANSWERED: 0, STATUS: 137, LIMITED: 124,
+                    KILLED: -signal.SIGKILL}.get(end, -signal.SIGTERM)
             assert s.process.returncode == want, f"{start}, {end}: {s.process.returncode}"
 
 
