@@ -258,6 +258,9 @@ CHUBBY_API bool chubby_session_is_expired(const struct chubby *cell);
 CHUBBY_API bool chubby_session_is_refused(struct chubby *cell, struct chubby_error *ret_error);
 /* Returns how many milliseconds of the lease are left on this side; 0 in jeopardy and after. */
 CHUBBY_API int64_t chubby_session_lease_left_ms(const struct chubby *cell);
+/* Returns how many milliseconds ago the lease ended on this side, rounded up; 0 if it has not. The
+ * jeopardy event is no substitute, because a pause of the process delays it. */
+CHUBBY_API int64_t chubby_session_lease_overdue_ms(const struct chubby *cell);
 
 /* ---- nodes ---------------------------------------------------------------------------------- */
 

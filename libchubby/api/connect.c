@@ -522,6 +522,13 @@ int64_t chubby_session_lease_left_ms(const struct chubby *cell)
 	return cell->pid == getpid() && until_ns > now_ns ? (until_ns - now_ns) / NS_PER_MS : 0;
 }
 
+int64_t chubby_session_lease_overdue_ms(const struct chubby *cell)
+{
+	int64_t end_ns = atomic_load(&cell->lease_end_ns), now_ns = clock_now_ns();
+
+	return end_ns != 0 && now_ns >= end_ns ? (now_ns - end_ns) / NS_PER_MS + 1 : 0;
+}
+
 bool chubby_session_is_refused(struct chubby *cell, struct chubby_error *ret_error)
 {
 	struct chubby_error e = {.code = CHUBBY_UNAUTHENTICATED};

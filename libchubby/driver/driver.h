@@ -115,6 +115,7 @@ struct chubby {
 	char *file_error; /* owned; why chubby.conf was ignored; NULL once connected */
 
 	atomic_int_fast64_t safe_until_ns; /* end of the lease while SAFE; else 0 */
+	atomic_int_fast64_t lease_end_ns;  /* the same in every state; 0: there is no lease */
 	atomic_uint_fast64_t session_number;
 	char name_prefix[SESSION_PREFIX_BYTES]; /* written once, before the next one is set */
 	atomic_bool has_name_prefix;

@@ -184,6 +184,7 @@ static void publish(struct chubby *cell)
 	if (safe && !atomic_load(&cell->has_name_prefix) &&
 	    session_name_prefix(cell->session, cell->name_prefix))
 		atomic_store(&cell->has_name_prefix, true);
+	atomic_store(&cell->lease_end_ns, session_lease_end(cell->session));
 	atomic_store(&cell->safe_until_ns, safe ? session_lease_end(cell->session) : 0);
 	atomic_store(&cell->session_number, session_identity(cell->session).n);
 	atomic_store_explicit(&cell->awaits_server, session_awaits_server(cell->session),

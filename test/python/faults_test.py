@@ -9,7 +9,7 @@ import chubby
 from chubby import State, aio
 from world import LONG, PATIENCE_S, Behind, ended, path, python, raises, silence, wait_for
 
-from lib import cases
+from lib import cases, clock_shim
 from lib.cases import case
 
 cases.share(lambda: world.running(world.cells.SHORT_LEASE_MS))
@@ -77,6 +77,33 @@ def silent_cell():
         with brief:
             client.set(brief.path, b"new")
         assert [data.get(timeout=PATIENCE_S) for _ in range(2)] == [b"", b"new"]
+
+
+@case
+def recovered_lock():
+    """a lock survives outages that outlast its lease, but not its lock-delay"""
+    with chubby.Client(lease=2) as client, client.lock(path(), lock_delay=60) as hold:
+        for _ in range(2):
+            with silence():
+                wait_for("jeopardy", lambda: client.state is State.SUSPENDED)
+            wait_for("the recovery", lambda: hold.is_held)
+
+
+@case
+def suspended_machine():
+    """a suspension counts toward the lock-delay, although Python's own clock stands still in it"""
+    with clock_shim.environment(clock_shim.shim(SUSPEND_AFTER_S=5)):
+        holder = python("""
+import chubby, sys, threading
+lost = threading.Event()
+client = chubby.Client(lease=60, grace=600)
+print(client.lock(sys.argv[1], on_lost=lambda _: lost.set(), lock_delay=60).acquire())
+print(lost.wait(50))
+""", path())
+    assert holder.stdout.readline() == "True\n"
+    with silence():
+        assert holder.stdout.readline() == "True\n", "the loss was not reported"
+    ended(holder)
 
 
 @case

@@ -2,7 +2,7 @@
 if get_option('b_sanitize') != 'none'
   subdir_done()
 endif
-python_needs = [libchubby, chubbyd_exe, chubby_exe]
+python_needs = [libchubby, chubbyd_exe, chubby_exe, cell_programs['clock_shim']]
 test('python-native', python, args: cell_run + files('native_test.py'), suite: 'abi', env: cell_env,
   depends: libchubby)
 test('basic-python', python, args: [cell_run, files('threads_test.py'), 'nodes', 'exclusion'],

@@ -95,7 +95,8 @@ class Delivery:
         """Returns False if there is no thread for the limit, as during the exit of some Pythons."""
         try:
             if self._deadline != math.inf:
-                self._timers.append(_system.Timer(self._deadline - time.monotonic(), self._cancel))
+                self._timers.append(
+                    _system.Timer(lambda: self._deadline - time.monotonic(), self._cancel))
         except (RuntimeError, MemoryError):
             return False
         return True

@@ -114,6 +114,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "disconnect": (None, pointer),
     "abandon": (None, pointer),
     "session_is_safe": (flag, pointer),
+    "session_lease_overdue_ms": (i64, pointer),
     "session_is_expired": (flag, pointer),
     "session_is_refused": (flag, pointer, ERROR),
     "call_is_done": (flag, pointer),

@@ -36,6 +36,8 @@ _sessions: set[Session] = set()
 _is_exiting = False
 _CLOSED = "The client was closed. A new call opens a new session."
 _FINISH_SECONDS = 3.0
+_DRIFT = 0.98  # As for the lease, this machine's clock and the master's may each be wrong by 1%.
+_LOOK_SECONDS = 0.05  # A sleep stands still while the machine is suspended, so each one is short.
 
 before_exit: list[Callable[[], object]] = []  # These run while sessions can still be used.
 during_exit: list[Callable[[list[Session]], object]] = []  # These run when no lock can be acquired.
@@ -93,7 +95,7 @@ class Session:
         self._refusal: tuple[Code, str] | None = None
         self._users: dict[object, int] = {}
         self._timers: list[_system.Timer] = []
-        self._doubted_since: float | None = None
+        self._jeopardy: object | None = None  # Each jeopardy has its own object.
         self._closing = _system.RLock()
         self._number = callbacks.register(self._changed)
         try:
@@ -195,7 +197,7 @@ class Session:
 
     def _doubt(self) -> None:
         """The cell may give a lock away after its lock-delay, long before the grace period ends."""
-        self._doubted_since = time.monotonic()
+        self._jeopardy = object()
         grants = self.grants.copy()
         for grant in grants:
             grant.wake_sleepers()
@@ -203,17 +205,29 @@ class Session:
             self.limit_doubt(delay)
 
     def limit_doubt(self, lock_delay: float) -> None:
-        """In jeopardy, has the grants with this lock-delay lost when that is over."""
-        since = self._doubted_since
-        if since is None:
+        """In jeopardy, reports grants with this lock-delay as lost when the delay is over.
+
+        The delay counts from the end of the lease, which is long before the jeopardy event if the
+        process was paused.
+        """
+        jeopardy = self._jeopardy
+        if jeopardy is None:
             return
 
+        def wait() -> float:
+            try:
+                overdue_ms = self.use_if_open(
+                    lambda: lib.chubby_session_lease_overdue_ms(self.cell)) or 0
+                return min(_DRIFT * lock_delay - overdue_ms / 1000, _LOOK_SECONDS)
+            except MemoryError:
+                return 0
+
         def give_up() -> None:
-            if self._doubted_since == since:
+            if self._jeopardy is jeopardy:
                 self._lose(lock_delay, self._why_unrenewed())
 
         try:
-            self._timers.append(_system.Timer(since + lock_delay - time.monotonic(), give_up))
+            self._timers.append(_system.Timer(wait, give_up))
         except (RuntimeError, MemoryError):  # An early report is safe, and a late one is not.
             self._lose(lock_delay, "the lease has run out, and the process cannot start a thread "
                        "to wait for the cell")
@@ -232,7 +246,7 @@ class Session:
                     grant.lose(why)
 
     def _stop_timers(self) -> None:
-        self._doubted_since = None
+        self._jeopardy = None
         with contextlib.suppress(IndexError):  # Another thread may take the last one.
             while self._timers:
                 self._timers.pop().cancel()

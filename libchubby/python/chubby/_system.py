@@ -86,13 +86,21 @@ def allow_starts() -> None:
 
 
 class Timer:
-    """Calls the function on a thread of its own after a time, unless it is cancelled."""
+    """Calls the function on a thread of its own after a time, unless it is cancelled.
 
-    def __init__(self, seconds: float, function: Callable[[], object]) -> None:
+    `wait` returns the seconds to sleep before it is asked again, or at most 0 if the time has come.
+    """
+
+    def __init__(self, wait: Callable[[], float], function: Callable[[], object]) -> None:
+        def run() -> None:
+            while not self._pending.acquire(timeout=(seconds := max(wait(), 0))):
+                if seconds == 0:
+                    function()
+                    return
+
         self._pending = Lock()
         self._pending.acquire()
-        start("chubby-timer",
-              lambda: self._pending.acquire(timeout=max(seconds, 0)) or function())
+        start("chubby-timer", run)
 
     def cancel(self) -> None:
         self._pending.release()
