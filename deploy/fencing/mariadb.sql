@@ -139,22 +139,27 @@ CREATE OR REPLACE PROCEDURE chubby.begin_fenced(
     MODIFIES SQL DATA
 passing: BEGIN
     DECLARE presented BIGINT UNSIGNED;
+    DECLARE is_callers BOOL DEFAULT FALSE;
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
-        ROLLBACK AND NO CHAIN NO RELEASE;
-        START TRANSACTION READ ONLY;
-        SAVEPOINT chubby_rejected;
+        IF NOT is_callers THEN
+            ROLLBACK AND NO CHAIN NO RELEASE;
+            START TRANSACTION READ ONLY;
+            SAVEPOINT chubby_rejected;
+        END IF;
         RESIGNAL;
     END;
 
     IF @@in_transaction THEN
         BEGIN
-            -- START TRANSACTION would commit what was written without the fence.
-            DECLARE EXIT HANDLER FOR 1305 SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
-                'a transaction was open already, and has been rolled back: '
-                'call chubby.begin_fenced() in place of START TRANSACTION';
+            DECLARE EXIT HANDLER FOR 1305 SET is_callers = TRUE;
 
             RELEASE SAVEPOINT chubby_rejected;
         END;
+        IF is_callers THEN
+            -- START TRANSACTION would commit the caller's work, and ROLLBACK would lose it.
+            SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
+                'a transaction is open already: roll it back before chubby.begin_fenced()';
+        END IF;
     END IF;
     BEGIN
         -- An invalid token becomes NULL, which chubby.fence() reports.
@@ -229,21 +234,26 @@ passing: BEGIN
     DECLARE grace, seconds BIGINT
         DEFAULT IF(NULLIF(@@max_statement_time, 0) < 2, 0, LEAST(1, usual));
     DECLARE presented, settled, seen, occupant BIGINT UNSIGNED;
+    DECLARE is_callers BOOL DEFAULT FALSE;
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN
-        ROLLBACK AND NO CHAIN NO RELEASE;
-        START TRANSACTION READ ONLY;
-        SAVEPOINT chubby_rejected;
+        IF NOT is_callers THEN
+            ROLLBACK AND NO CHAIN NO RELEASE;
+            START TRANSACTION READ ONLY;
+            SAVEPOINT chubby_rejected;
+        END IF;
         RESIGNAL;
     END;
 
     IF @@in_transaction THEN
         BEGIN
-            DECLARE EXIT HANDLER FOR 1305 SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
-                'a transaction was open already, and has been rolled back: '
-                'call chubby.take_fence() in place of START TRANSACTION';
+            DECLARE EXIT HANDLER FOR 1305 SET is_callers = TRUE;
 
             RELEASE SAVEPOINT chubby_rejected;
         END;
+        IF is_callers THEN
+            SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
+                'a transaction is open already: roll it back before chubby.take_fence()';
+        END IF;
         ROLLBACK AND NO CHAIN NO RELEASE;
     END IF;
     BEGIN

@@ -207,10 +207,13 @@ def mariadb_ignored_errors(s, call, autocommit):
         client.run("ROLLBACK")
         fails("the fence needs", client.run, call, name, bad)
         mariadb_read_only(client)
-    client.run("BEGIN")
-    client.run(ADD)
-    fails("open already", client.run, call, LOCK, token)
-    mariadb_read_only(client)
+    for end, value in ("ROLLBACK", 0), ("COMMIT", 1):  # The caller decides about its own work.
+        client.run("BEGIN")
+        client.run(ADD)
+        fails("open already", client.run, call, LOCK, token)
+        client.run(end)
+        assert s.read(token) == value
+    s.write(token, 0)
     for count, again in enumerate([(call, LOCK, token), (s.fence, LOCK, token), ("COMMIT",),
                                    ("ROLLBACK",)]):
         fails("too old", client.run, call, LOCK, token - 1)
