@@ -185,7 +185,8 @@ const struct command command_cell = {
 		   "backup directories. The old cell must be stopped permanently. With\n"
 		   "--from-backup or --empty, the addresses default to --servers. A restore\n"
 		   "takes the replica IDs from the certificates. The restored cell grants no\n"
-		   "locks for --lock-wait, so that holders of the old cell can stop.\n",
+		   "locks for --lock-wait, so that holders of the old cell can stop. A warning\n"
+		   "names a longer time if the backup shows longer leases or lock-delays.\n",
 	.options = option_rows,
 	.timeout_help = "maximum wait for the replicas (default: 1m)",
 	.least = 1,

@@ -19,6 +19,7 @@ struct creation {
 	struct cell_init init;
 	struct upload_source backup;
 	bool has_warned[MEMBERS_MAX];
+	char *wait_warning; /* owned; all replicas derive the same one from the backup */
 };
 
 static enum wire_init_source source_kind(const struct create_options *o)
@@ -55,7 +56,12 @@ static int step_run(struct creation *m, uint32_t position, struct request r)
 	} else {
 		status = cell_call(m->calls, position, &r, &arena, &reply);
 	}
-	if (status == 0 && reply.init_cell.backup_warning.size > 0 && !m->has_warned[position]) {
+	if (status == 0 && reply.init_cell.backup_warning.size > 0 &&
+	    r.init_cell.step == WIRE_INIT_STAGE) {
+		free(m->wait_warning);
+		m->wait_warning = bytes_to_text(reply.init_cell.backup_warning);
+	} else if (status == 0 && reply.init_cell.backup_warning.size > 0 &&
+		   !m->has_warned[position]) {
 		say("warning: %s: %.*s", m->calls->names[position],
 		    (int)reply.init_cell.backup_warning.size,
 		    (const char *)reply.init_cell.backup_warning.data);
@@ -199,6 +205,9 @@ int cell_create(struct cell_calls *calls, const struct create_options *options)
 		status = show(m);
 	if (status == 0)
 		tell_lock_wait(m);
+	if (m->wait_warning != NULL)
+		say("warning: %s", m->wait_warning);
+	free(m->wait_warning);
 	if (m->backup.fd >= 0)
 		close(m->backup.fd);
 	free(m);

@@ -153,7 +153,7 @@ static void report_backups(struct host *h, enum wire_init_source source, struct 
 			"a newer `chubby`. " CELL_INIT_BACKUPS_ADVICE);
 }
 
-static void answer_state(struct host *h, const struct net_event *ev)
+static void answer_state(struct host *h, const struct net_event *ev, const char *warning)
 {
 	const struct request *r = ev->request;
 	const struct blank *b = &h->disk.state;
@@ -178,6 +178,8 @@ static void answer_state(struct host *h, const struct net_event *ev)
 	out.init_cell.received_bytes = h->upload.received_bytes;
 	if (r->init_cell.step == WIRE_INIT_ASK)
 		report_backups(h, r->init_cell.source, &out);
+	if (warning != NULL)
+		out.init_cell.backup_warning = bytes_of_text(warning);
 	if (misfit != NULL)
 		out.init_cell.misfit = bytes_of_text(misfit);
 	if (h->has_ended) {
@@ -210,6 +212,7 @@ static enum error serve_step(struct host *h, const struct net_event *ev, char **
 {
 	enum blank_action action = BLANK_STAY;
 	struct blank next;
+	char *warning = NULL;
 	enum error e = blank_disk_open(&h->disk, ret_trouble);
 
 	if (e == ERROR_OK)
@@ -221,11 +224,12 @@ static enum error serve_step(struct host *h, const struct net_event *ev, char **
 	if (action == BLANK_MAKE)
 		e = make(h, ret_trouble);
 	if (action == BLANK_STAGE)
-		e = upload_stage(&h->upload, &h->disk, h->config->new_cell, ev->request,
+		e = upload_stage(&h->upload, &h->disk, h->config->new_cell, ev->request, &warning,
 				 ret_trouble);
 	blank_disk_close(&h->disk);
 	if (e == ERROR_OK)
-		answer_state(h, ev);
+		answer_state(h, ev, warning);
+	free(warning);
 	return e;
 }
 
@@ -240,7 +244,7 @@ static void serve_init(struct host *h, const struct net_event *ev)
 	} else if (upload_continues(&h->upload, r)) {
 		e = upload_append(&h->upload, h->config->data, r->init_cell.data, &trouble);
 		if (e == ERROR_OK)
-			answer_state(h, ev);
+			answer_state(h, ev, NULL);
 	} else {
 		work_begin(h);
 		e = serve_step(h, ev, &trouble);

@@ -26,7 +26,7 @@ static enum error load(const char *directory, const char *file, uint64_t digest,
 }
 
 static enum error check_backup(const char *directory, const char *file, const char *cell,
-			       const struct request *r, char **ret_trouble)
+			       const struct request *r, char **ret_warning, char **ret_trouble)
 {
 	const struct wire_plan *p = &r->init_cell.plan;
 	const struct cell_meta *meta;
@@ -49,6 +49,10 @@ static enum error check_backup(const char *directory, const char *file, const ch
 			(int)meta->name.size, (const char *)meta->name.data, cell);
 	else
 		why = successor_check(c, p->created_unix_ms, p->tokens_above);
+	if (why == NULL)
+		*ret_warning = successor_wait_warning(c, p->has_lock_wait
+								 ? p->lock_wait_ms
+								 : CELL_PLAN_LOCK_WAIT_DEFAULT_MS);
 	cell_free(c);
 	if (why == NULL)
 		return ERROR_OK;
@@ -88,13 +92,14 @@ enum error upload_append(struct upload *u, const char *directory, struct bytes p
 }
 
 enum error upload_stage(struct upload *u, struct blank_disk *d, const char *cell,
-			const struct request *r, char **ret_trouble)
+			const struct request *r, char **ret_warning, char **ret_trouble)
 {
 	const uint64_t digest = r->init_cell.plan.backup_digest, total = r->init_cell.total_bytes;
 	enum error e;
 
 	if (d->state.staged_digest == digest)
-		return check_backup(d->directory, STAGING_BACKUP, cell, r, ret_trouble);
+		return check_backup(d->directory, STAGING_BACKUP, cell, r, ret_warning,
+				    ret_trouble);
 	if (total > CELL_PLAN_BACKUP_MAX_BYTES || r->init_cell.offset >= total ||
 	    r->init_cell.data.size > total - r->init_cell.offset) {
 		*ret_trouble = mem_format("the backup exceeds its announced size, or the limit of "
@@ -109,7 +114,7 @@ enum error upload_stage(struct upload *u, struct blank_disk *d, const char *cell
 	e = upload_append(u, d->directory, r->init_cell.data, ret_trouble);
 	if (e != ERROR_OK || u->received_bytes < total)
 		return e;
-	e = check_backup(d->directory, STAGING_UPLOAD, cell, r, ret_trouble);
+	e = check_backup(d->directory, STAGING_UPLOAD, cell, r, ret_warning, ret_trouble);
 	if (e == ERROR_OK)
 		e = staging_commit(d->directory, ret_trouble);
 	if (e == ERROR_OK)

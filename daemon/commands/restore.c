@@ -51,7 +51,8 @@ static const char restore_text[] =
 	"  --cell NAME            rename the cell (default: keep the name)\n"
 	"  --above N              ensure that new fencing tokens are greater than N\n"
 	"  --lock-wait TIME       grant no locks for this time, so that holders of the old cell\n"
-	"                         can stop (0 to 24h; default: 27s)\n"
+	"                         can stop (0 to 24h; default: 27s); a warning names a longer\n"
+	"                         time if the backup shows longer leases or lock-delays\n"
 	"  --from-replica DIR     restore from the data directory of a stopped replica\n"
 	"  --others-are-gone      confirm that the disks of all other replicas are destroyed or\n"
 	"                         wiped; restarting a majority of them would cause split brain\n"
@@ -171,6 +172,7 @@ static char *restore(const struct restore_options *w, struct cell *c)
 	struct store_identity identity;
 	char *name = bytes_to_text(cell_meta(c)->name);
 	char *trouble = clock_start_trouble(0);
+	char *warning = successor_wait_warning(c, w->lock_wait_ms);
 
 	init_identity(w->cell_name != NULL ? w->cell_name : name, w->count, w->members, &identity);
 	free(name);
@@ -184,6 +186,10 @@ static char *restore(const struct restore_options *w, struct cell *c)
 		printf("the cell grants no locks in its first %g s, so that earlier holders "
 		       "can stop\n",
 		       (double)w->lock_wait_ms / 1000);
+	(void)fflush(stdout);
+	if (trouble == NULL && warning != NULL)
+		complain(PROGRAM, "warning: %s", warning);
+	free(warning);
 	return trouble;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/time.h"
 #include "store/store.h"
 
 /* Largest difference that is allowed between the clocks of two machines. */
@@ -69,6 +70,54 @@ char *successor_check(const struct cell *c, int64_t created_unix_ms, uint64_t ab
 	struct start start;
 
 	return find_start(cell_meta(c), above, created_unix_ms, &start);
+}
+
+/* The cell does not remember earlier lock-delays, so the default counts too. */
+static int64_t longest_delay_ns(const struct cell *c)
+{
+	int64_t longest_ns = CELL_LOCK_DELAY_DEFAULT_NS;
+
+	for (const struct node *n = cell_locked_after(c, 0); n != NULL;
+	     n = cell_locked_after(c, n->instance)) {
+		const struct lock *l = n->lock;
+
+		longest_ns = time_later(longest_ns, l->delay_ns);
+		for (uint32_t i = 0; i < l->holder_count; i++)
+			longest_ns = time_later(longest_ns, l->holders[i].lock_delay_ns);
+		for (uint32_t i = 0; i < l->waiter_count; i++)
+			longest_ns = time_later(longest_ns, l->waiters[i].lock_delay_ns);
+	}
+	return longest_ns;
+}
+
+/* The cell's longest lease includes stretched leases, but not those of ZooKeeper sessions. */
+static int64_t longest_lease_ns(const struct cell *c)
+{
+	int64_t longest_ns = cell_meta(c)->longest_lease_ns;
+
+	for (const struct session *s = cell_session_after(c, (struct session_id){0}); s != NULL;
+	     s = cell_session_after(c, s->id))
+		longest_ns = time_later(longest_ns, s->lease_ns);
+	return longest_ns;
+}
+
+static long long seconds_up(int64_t ns)
+{
+	return (ns + NS_PER_S - 1) / NS_PER_S;
+}
+
+char *successor_wait_warning(const struct cell *c, int64_t lock_wait_ms)
+{
+	const int64_t lease_ns = longest_lease_ns(c), delay_ns = longest_delay_ns(c);
+
+	if (lease_ns == 0 || lease_ns + delay_ns <= lock_wait_ms * NS_PER_MS)
+		return NULL;
+	return mem_format("the wait of %g s does not cover the old cell's leases of up to %lld s%s "
+			  "and lock-delays of up to %lld s, so a lock can have two holders. Unless "
+			  "all its clients have stopped, restore again with --lock-wait %llds",
+			  (double)lock_wait_ms / 1000, seconds_up(lease_ns),
+			  lease_ns == CELL_SESSION_LEASE_MAX_NS ? " (stretched under load)" : "",
+			  seconds_up(delay_ns), seconds_up(lease_ns) + seconds_up(delay_ns));
 }
 
 char *successor_begin(struct cell *c, const struct store_identity *identity, uint64_t above,

@@ -100,7 +100,8 @@ def from_latest():
         c.lose_all()
         assert "--empty" in c.refuses(1, "--from-backup latest", *c.command())
         assert "--from-backup" in step(c, 2, "ASK").misfit, "an older tool would continue"
-        assert "local-2-2.backup is damaged" in c.chubby(*c.restoring("latest")).stderr
+        said = c.chubby(*c.restoring("latest")).stderr
+        assert "local-2-2.backup is damaged" in said and said.count("--lock-wait 27s") == 1, said
         c.check("good", token)
 
         c.lose_all()

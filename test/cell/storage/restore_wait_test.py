@@ -1,5 +1,7 @@
 """A restored cell grants no lock until the holders of the old cell have had time to stop."""
+import json
 import subprocess
+import tempfile
 import time
 
 from lib import cases
@@ -81,3 +83,48 @@ def zookeeper() -> None:
             with client.Lock("/job"):
                 assert c.status()["restore_wait_ms"] == 0, cases.violated("granted too early")
             assert client.client_id == session
+
+
+@case
+def too_short() -> None:
+    """the restore warns about leases and lock-delays that its wait does not cover"""
+    with cells.Cell(1, by_hand=True) as c:
+        def warning(*options: str) -> str:
+            out = tempfile.mkdtemp(dir=c.data)
+            c.chubby("backup", f"{out}/backup")
+            return subprocess.run([cells.CHUBBYD, "restore", f"{out}/backup", "--out", out,
+                                   *c.replica_options(), *options],
+                                  check=True, capture_output=True, text=True).stderr
+
+        c.chubby("lock", OLD, "--", "true")
+        assert warning() == ""
+        with c.hold_lock(OLD, "--lock-delay", "40s") as holder:
+            said = warning()
+            holder.terminate()
+        assert "--lock-wait 52s" in said, said
+        c.chubby("lock", "--lease", "60s", OLD, "--", "true")
+        assert "--lock-wait 75s" in warning("--lock-wait", "74s")
+        assert warning("--lock-wait", "75s") == ""
+
+
+@case
+def sequencers() -> None:
+    """a restore revives the sequencer of a claim in the backup, and no other"""
+    with cells.Cell(1, by_hand=True) as c:
+        def claim(name: str) -> str:
+            return json.loads(c.chubby("claim", "--json", NEW, "--for", "1h",
+                                       "--id", name).stdout)["sequencer"]
+
+        def valid(*sequencers: str) -> list[bool]:
+            return [json.loads(c.chubby("check", "--json", s, check=False).stdout)["valid"]
+                    for s in sequencers]
+
+        saved = claim("saved")
+        session = c.chubby("lock", OLD, "--", "sh", "-c",
+                           '"$0" backup "$1" >&2 && echo "$CHUBBY_SEQUENCER"',
+                           cells.CHUBBY, c.path("backup")).stdout.strip()
+        c.chubby("release", NEW, "--id", "saved")
+        later = claim("later")
+        assert valid(saved, later, session) == [False, True, False]
+        c.restore(c.path("backup"), "1h")
+        assert valid(saved, later, session) == [True, False, False]

@@ -2,6 +2,8 @@
  * begins with it on every replica. */
 #include "store_snapshot_fixture.h"
 
+#include "store/successor.h"
+
 #define TAKEN_UNIX_MS 1800000012345
 
 struct made {
@@ -248,6 +250,25 @@ static void damaged_state_makes_no_backup(void **state)
 	fixture_release(&f);
 }
 
+static void stretched_leases_need_a_longer_wait(void **state)
+{
+	const struct entry raise = {.kind = ENTRY_LEASE_RAISE,
+				    .lease_raise.lease_ns = CELL_SESSION_LEASE_MAX_NS};
+	struct cell *c = cell_new(&(struct cell_genesis){.name = bytes_of_text("local")});
+	struct outcome outcome;
+	char *warning;
+
+	assert_null(successor_wait_warning(c, 27000));
+	cell_apply(c, &raise, &outcome);
+	warning = successor_wait_warning(c, 27000);
+	assert_non_null(warning);
+	assert_non_null(strstr(warning, "stretched"));
+	assert_non_null(strstr(warning, "--lock-wait 75s"));
+	assert_null(successor_wait_warning(c, 75000));
+	free(warning);
+	cell_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -256,6 +277,7 @@ int main(void)
 		cmocka_unit_test(other_lengths_are_refused),
 		cmocka_unit_test(new_cell_begins_with_the_state),
 		cmocka_unit_test(damaged_state_makes_no_backup),
+		cmocka_unit_test(stretched_leases_need_a_longer_wait),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
