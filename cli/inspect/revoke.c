@@ -4,6 +4,7 @@
 
 #include "base/time.h"
 #include "inspect.h"
+#include "overlap.h"
 
 #define REPLY_ARENA_BYTES ((size_t)1 << 20)
 
@@ -38,6 +39,7 @@ struct revocation {
 	const struct cli *cli;
 	struct chubby_operator *master;
 	struct whole_lock seen;
+	struct overlap overlap;
 	uint32_t revoked;
 	bool was_repeated; /* an attempt whose answer was lost may have revoked more */
 };
@@ -74,8 +76,12 @@ static int revoke_of(struct revocation *v, struct session_id session)
 	error = operator_call(v->master, &ask, false, timeout_ms(c) * NS_PER_MS, &arena, &r, &e);
 	arena_release(&arena);
 	v->was_repeated = v->was_repeated || operator_call_was_repeated(v->master);
+	if (v->was_repeated)
+		overlap_answered(&v->overlap, 0);
 	if (error == ERROR_OK) {
 		v->revoked += r.revoke_lock.revoked;
+		if (r.revoke_lock.revoked > 0)
+			overlap_answered(&v->overlap, r.revoke_lock.lease_left_ns);
 		return 0;
 	}
 	if (error == ERROR_WRONG_KIND)
@@ -103,26 +109,39 @@ static int revoke_seen(struct revocation *v)
 	return status;
 }
 
-static bool is_agreed(const struct cli *c, const struct wire_lock_status *lock)
+/* A claim may have been extended while the person was thinking. A master of an earlier version
+ * does not report that in its reply. */
+static int claims_refresh(struct revocation *v, struct arena *arena)
 {
-	if (options.yes || lock->holder_count == 0)
-		return true;
-	for (uint32_t i = 0; i < lock->holder_count; i++)
-		print_holder(c->arguments[0], &lock->holders[i]);
-	return is_confirmed("This may interrupt the holder's work. Revoke the lock?");
+	struct whole_lock now;
+	const int status = lock_fetch(v->cli, v->master, bytes_of_text(v->cli->arguments[0]), arena,
+				      &now);
+
+	for (uint32_t i = 0; status == 0 && i < now.status.holder_count; i++) {
+		if (now.status.holders[i].claim)
+			overlap_add_holder(&v->overlap, &now.status.holders[i]);
+	}
+	return status;
 }
 
-/* Returns the time until the last holder would have expired, or -1 unless all are claims. */
-static int64_t claims_left_ms(const struct wire_lock_status *lock)
+/* Warns, and asks unless --yes was given. Returns 0 to continue, or an exit code. */
+static int confirm(struct revocation *v, struct arena *arena)
 {
-	int64_t left_ms = -1;
+	const struct wire_lock_status *lock = &v->seen.status;
 
+	if (lock->holder_count == 0)
+		return 0;
 	for (uint32_t i = 0; i < lock->holder_count; i++) {
-		if (!lock->holders[i].claim)
-			return -1;
-		left_ms = time_later(left_ms, lock->holders[i].claim_left_ns / NS_PER_MS);
+		if (!options.yes)
+			print_holder(v->cli->arguments[0], &lock->holders[i]);
+		overlap_add_holder(&v->overlap, &lock->holders[i]);
 	}
-	return left_ms;
+	overlap_say_before(&v->overlap);
+	if (options.yes)
+		return 0;
+	if (!is_confirmed("This may interrupt the holder's work. Revoke the lock?"))
+		return EXIT_NOBODY;
+	return v->overlap.has_claims ? claims_refresh(v, arena) : 0;
 }
 
 static void say_revoked(const char *path, const struct whole_lock *seen)
@@ -140,31 +159,41 @@ static void say_revoked(const char *path, const struct whole_lock *seen)
 		say("%s: revoked; the lock is available immediately", path);
 }
 
+static int print_report(const struct revocation *v, uint32_t revoked)
+{
+	json_t *j = json_pack("{s:o, s:I}", "path",
+			      json_of_bytes(bytes_of_text(v->cli->arguments[0])), "revoked",
+			      (json_int_t)revoked);
+
+	if (revoked > 0)
+		overlap_describe(&v->overlap, j);
+	return print_json(j);
+}
+
 static int report(const struct revocation *v)
 {
 	const struct cli *c = v->cli;
 	const char *path = c->arguments[0];
 	const uint32_t holders = v->seen.status.holder_count;
 	const uint32_t revoked = v->was_repeated ? holders : v->revoked;
-	const int64_t left_ms = claims_left_ms(&v->seen.status);
 	char left[32];
 	int status = 0;
 
-	age_format(left_ms, left, sizeof(left));
+	age_format(v->overlap.claim_left_ms, left, sizeof(left));
 	if (c->json)
-		status = print_json(json_pack("{s:o, s:I}", "path",
-					      json_of_bytes(bytes_of_text(path)), "revoked",
-					      (json_int_t)revoked));
+		status = print_report(v, revoked);
 	else if (revoked == 0 && holders > 0)
 		say("%s: that holder has released the lock meanwhile; nothing was changed", path);
 	else if (revoked == 0)
 		say("%s: nobody holds this lock", path);
-	else if (left_ms >= 0)
+	else if (!v->overlap.has_sessions)
 		say("%s: revoked a claim with %s left; its holder is not notified, and the lock is "
 		    "available immediately",
 		    path, left);
 	else
 		say_revoked(path, &v->seen);
+	if (revoked > 0 && !c->json)
+		overlap_say_after(&v->overlap);
 	if (holders == 0)
 		hint_at_locks_below(c, false);
 	return revoked == 0 ? EXIT_NOBODY : status;
@@ -188,7 +217,9 @@ static int revoke_main(const struct cli *c)
 	lock_arena_init(&arena);
 	status = lock_fetch(c, v.master, bytes_of_text(c->arguments[0]), &arena, &v.seen);
 	if (status == 0)
-		status = is_agreed(c, &v.seen.status) ? revoke_seen(&v) : EXIT_NOBODY;
+		status = confirm(&v, &arena);
+	if (status == 0)
+		status = revoke_seen(&v);
 	operator_close(v.master);
 	if (status == 0)
 		status = report(&v);
@@ -201,11 +232,15 @@ const struct command command_revoke = {
 	.group = "Locks",
 	.synopsis = "PATH",
 	.summary = "forcibly take a lock from its holders",
-	.details = "Shows the holders and asks for confirmation. Each holder is notified\n"
-		   "immediately, and `chubby lock` stops its command. The lock becomes\n"
-		   "available after the lock-delay, which lets the holder's in-flight\n"
-		   "requests finish. The exit status is 1 if the lock is not held or you\n"
-		   "decline. A claim has no lock-delay, and its holder is not notified.\n",
+	.details = "Shows the holders and asks for confirmation. Each reachable holder is\n"
+		   "notified immediately, and `chubby lock` stops its command. The lock becomes\n"
+		   "available after the lock-delay. A claim has no lock-delay, and its holder\n"
+		   "is not notified.\n"
+		   "\n"
+		   "A holder that is not notified may run beside the next one. The command\n"
+		   "prints until when. After the lock-delay, only a fence protects your data.\n"
+		   "\n"
+		   "The exit status is 1 if the lock is not held or you decline.\n",
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

@@ -7,11 +7,12 @@
 #include <strings.h>
 
 #include "base/clock.h"
+#include "overlap.h"
 
 /* Finds what there is to say about a session before it ends;
  * *ret_session is NULL if there is none. */
 static int session_find(const struct cli *c, struct chubby_operator *o, uint64_t id,
-			json_t **ret_session)
+			struct overlap *overlap, json_t **ret_session)
 {
 	struct request r = {.kind = MESSAGE_LIST_SESSIONS};
 	struct reply reply = {0};
@@ -23,18 +24,27 @@ static int session_find(const struct cli *c, struct chubby_operator *o, uint64_t
 	*ret_session = NULL;
 	status = operator_ask(c, o, &r, &arena, &reply);
 	if (status == 0 && reply.list_sessions.count > 0 &&
-	    reply.list_sessions.sessions[0].session.n == id)
+	    reply.list_sessions.sessions[0].session.n == id) {
 		*ret_session = json_of_session(&reply, 0);
+		overlap_add_session(overlap, &reply.list_sessions.sessions[0]);
+	}
 	arena_release(&arena);
 	return status;
 }
 
-static void add_locks_of(uint64_t id, const struct wire_lock_status *l, json_t *held)
+struct held_locks {
+	uint64_t session;
+	json_t *held;
+	struct overlap *overlap;
+};
+
+static void add_locks_of(const struct held_locks *of, const struct wire_lock_status *l)
 {
 	for (uint32_t i = 0; i < l->holder_count; i++) {
-		if (l->holders[i].session.n != id)
+		if (l->holders[i].session.n != of->session)
 			continue;
-		json_array_append_new(held,
+		overlap_add_holder(of->overlap, &l->holders[i]);
+		json_array_append_new(of->held,
 				      json_pack("{s:o, s:s, s:I}", "path", json_of_bytes(l->path),
 						"mode", mode_name(l->holders[i].mode), "token",
 						(json_int_t)l->holders[i].fencing_token));
@@ -58,32 +68,27 @@ static void add_fate_of(const struct wire_lock_status *l, json_t *held)
 	json_decref(path);
 }
 
-struct held_locks {
-	uint64_t session;
-	json_t *held;
-};
-
 static int lock_note(const struct lock_walk *w, const struct wire_lock_status *l)
 {
 	const struct held_locks *of = w->context;
 
 	if (of->session != 0)
-		add_locks_of(of->session, l, of->held);
+		add_locks_of(of, l);
 	else
 		add_fate_of(l, of->held);
 	return 0;
 }
 
-/* Lists what the session holds, before its end; with id 0, what became of that. */
-static int locks_of(const struct cli *c, struct chubby_operator *o, uint64_t id, json_t *held)
+/* Lists what the session holds, before its end; with session 0, what became of that. */
+static int locks_of(const struct cli *c, struct chubby_operator *o, struct held_locks of)
 {
-	struct held_locks of = {id, held};
 	struct lock_walk w = {.visit = lock_note, .context = &of};
 
 	return locks_walk(c, o, &w);
 }
 
-static int end_session(const struct cli *c, struct chubby_operator *o, uint64_t id)
+static int end_session(const struct cli *c, struct chubby_operator *o, uint64_t id,
+		       struct overlap *overlap)
 {
 	struct request r = {.kind = MESSAGE_END_SESSION_OF};
 	struct reply reply = {0};
@@ -99,6 +104,7 @@ static int end_session(const struct cli *c, struct chubby_operator *o, uint64_t 
 		    ERROR_OK &&
 	    e.code != CHUBBY_NOT_FOUND)
 		status = failure(&e);
+	overlap_answered(overlap, reply.end_session_of.lease_left_ns);
 	arena_release(&arena);
 	return status;
 }
@@ -159,22 +165,34 @@ int session_missing(uint64_t id)
 
 static int end_and_show(const struct cli *c, struct chubby_operator *o, uint64_t id)
 {
+	struct overlap overlap = {0};
 	json_t *session, *held;
-	int status = session_find(c, o, id, &session);
+	int status = session_find(c, o, id, &overlap, &session);
+	bool may_hold;
 
 	if (status != 0)
 		return status;
 	if (session == NULL)
 		return session_missing(id);
 	held = json_array();
-	status = locks_of(c, o, id, held);
+	status = locks_of(c, o, (struct held_locks){id, held, &overlap});
+	/* The list omits some holders of a crowded lock. */
+	if (json_integer_value(json_object_get(session, "held_count")) > overlap.hold_count)
+		overlap_add_unknown_hold(&overlap);
+	/* Not every lock of a ZooKeeper client is known to the cell as a lock. */
+	may_hold = overlap.hold_count > 0 || overlap.has_guests;
+	if (status == 0 && may_hold)
+		overlap_say_before(&overlap);
 	if (status == 0)
-		status = end_session(c, o, id);
+		status = end_session(c, o, id, &overlap);
 	if (status == 0)
-		status = locks_of(c, o, 0, held);
+		status = locks_of(c, o, (struct held_locks){.held = held});
 	if (status == 0 && !c->json)
 		print_ended(session, held);
+	if (status == 0 && !c->json && may_hold)
+		overlap_say_after(&overlap);
 	if (status == 0 && c->json) {
+		overlap_describe(&overlap, session);
 		json_object_set(session, "held", held);
 		status = print_json(json_incref(session));
 	}
@@ -241,7 +259,10 @@ const struct command command_session = {
 		   "that you may read or acquire.\n"
 		   "\n"
 		   "end cancels the session's pending calls and deletes its ephemeral nodes.\n"
-		   "Its locks become available after their lock-delay.\n"
+		   "Its locks become available after their lock-delay. It does not ask for\n"
+		   "confirmation. A client that is not notified may run beside the next holder,\n"
+		   "and the command prints until when. After the lock-delay, only a fence\n"
+		   "protects your data.\n"
 		   "\n"
 		   "The exit status is 2 if the session does not exist.\n",
 	.least = 2,

@@ -804,7 +804,10 @@ struct effect {
 	enum session_end_reason reason;
 	enum error error;
 	int64_t delay_ns;
-	int64_t waited_ms; /* GRANTED: time in the queue, by the display clock */
+	union {
+		int64_t waited_ms;         /* GRANTED: time in the queue, by the display clock */
+		int64_t claim_deadline_ms; /* HOLD_ENDED of a claim */
+	};
 	struct revision revision;
 	uint64_t skipped; /* EPOCH: so many revisions before `revision` were left out */
 };

@@ -443,6 +443,8 @@ static struct effect *report_hold_end(struct cell *c, const struct lock *lock,
 	struct effect *f = effect_add(c, EFFECT_HOLD_ENDED);
 
 	f->of_claim = user->of_claim;
+	if (f->of_claim)
+		f->claim_deadline_ms = cell_session(c, h->session)->claim->deadline_ms;
 	f->session = h->session;
 	f->handle = h->handle;
 	f->instance = lock->instance;

@@ -251,6 +251,8 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	/* A session must be known before its creation is answered. All other calls are answered
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
 	c = e->origin_epoch.n == m->epoch.n ? call_pending(&m->calls, e->origin_number) : NULL;
+	if (c != NULL)
+		removed_holders_applied(c, outcome);
 	if (c != NULL && e->kind == ENTRY_CHANGE)
 		change_audit(m, c, outcome->assembled != NULL ? outcome->assembled : e, outcome);
 	if (c != NULL && (ending_call_waits(m, at, c, e, &outcome->result) ||

@@ -1054,7 +1054,11 @@ struct reply {
 		} list_sessions;
 		struct {
 			uint32_t revoked;
+			int64_t lease_left_ns; /* 0: not known */
 		} revoke_lock;
+		struct {
+			int64_t lease_left_ns; /* 0: not known */
+		} end_session_of;
 		struct {
 			uint64_t id;
 			uint64_t total_bytes;

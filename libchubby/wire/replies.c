@@ -388,6 +388,11 @@ static const struct field prune_rows[] = {
 
 static const struct field revoke_lock_rows[] = {
 	U32(RevokeLockReply, revoked, reply, revoke_lock.revoked),
+	MS_UP(RevokeLockReply, lease_left_ms, reply, revoke_lock.lease_left_ns),
+};
+
+static const struct field end_session_of_rows[] = {
+	MS_UP(EndSessionOfReply, lease_left_ms, reply, end_session_of.lease_left_ns),
 };
 
 static const struct field backup_rows[] = {
@@ -499,6 +504,7 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_STATUS] = FIELDS(status_rows),
 	[MESSAGE_LIST_LOCKS] = FIELDS(list_locks_rows),
 	[MESSAGE_LIST_SESSIONS] = FIELDS(list_sessions_rows),
+	[MESSAGE_END_SESSION_OF] = FIELDS(end_session_of_rows),
 	[MESSAGE_REVOKE_LOCK] = FIELDS(revoke_lock_rows),
 	[MESSAGE_PRUNE] = FIELDS(prune_rows),
 	[MESSAGE_REPORT_DEATH] = FIELDS(report_death_rows),

@@ -73,6 +73,12 @@ struct client_past {
 };
 
 /* A call that is not answered yet. Owned by the table in struct master. */
+/* What the sessions and claims that an operator removes have been promised. */
+struct removed_holders {
+	int64_t lease_ns;          /* the longest lease that one of them asked for */
+	int64_t claim_deadline_ms; /* the latest one; 0: there is no claim */
+};
+
 struct open_call {
 	enum call_state state; /* set by call_move() only */
 	struct call_id call;   /* 0: its client is gone */
@@ -132,6 +138,7 @@ struct open_call {
 		uint64_t ticket;                 /* WAIT */
 		struct watch *watch;             /* WATCH; owned until watch_free() */
 		struct revoking *revoking;       /* REVOKE_LOCK; owned */
+		struct removed_holders removed;  /* END_SESSION_OF */
 	};
 	struct subject *subject; /* for the audit; owned; NULL: no audit */
 	struct quota *quota;     /* client that it counts for; NULL: none */

@@ -335,12 +335,18 @@ void end_session_of_request(struct master *m, struct inbound *in)
 		.session = id,
 		.session_end = {.reason = SESSION_END_REVOKED},
 	};
+	const struct session *s = cell_session(m->cell, id);
+	struct removed_holders removed = {0};
+	struct open_call *c;
 
-	if (cell_session(m->cell, id) == NULL) {
+	if (s == NULL) {
 		reply_error(m, in->call, in->r->kind, ERROR_NOT_FOUND, "there is no such session");
 		return;
 	}
-	propose_for(m, in, &e);
+	removed_holders_add(&removed, s);
+	c = propose_for(m, in, &e);
+	if (c != NULL)
+		c->removed = removed;
 }
 
 void end_session_of_applied(struct master *m, const struct moment *at, const struct open_call *c,
@@ -352,6 +358,8 @@ void end_session_of_applied(struct master *m, const struct moment *at, const str
 	 * attempt of the same caller. A later call would get the same answer. */
 	if (out.error == ERROR_SESSION_EXPIRED)
 		out.error = ERROR_NOT_FOUND;
+	if (out.error == ERROR_OK)
+		out.end_session_of.lease_left_ns = removed_holders_left_ns(m, &c->removed);
 	reply_with(m, c->call, false, &out);
 }
 

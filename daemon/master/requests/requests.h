@@ -128,6 +128,11 @@ void end_session_of_applied(struct master *m, const struct moment *at, const str
 			    const struct result *r);
 
 /* ---- revoke.c */
+void removed_holders_add(struct removed_holders *r, const struct session *s);
+/* Returns for how long they can still rely on a lease or a claim, if they were not notified. */
+int64_t removed_holders_left_ns(const struct master *m, const struct removed_holders *r);
+/* Notes the final deadlines of the claims that the entry of an operator's call has ended. */
+void removed_holders_applied(struct open_call *c, const struct outcome *outcome);
 void revoke_lock_request(struct master *m, struct inbound *in);
 /* Returns true if the call is a revocation that now waits for a further batch. */
 bool revoke_goes_on(struct master *m, const struct moment *at, struct open_call *c,

@@ -17,8 +17,44 @@ struct revoking {
 	uint64_t granted_until;
 	struct grant last; /* that was proposed */
 	uint32_t count;    /* of these */
+	struct removed_holders removed;
 	char text[];
 };
+
+void removed_holders_add(struct removed_holders *r, const struct session *s)
+{
+	if (s->claim != NULL)
+		r->claim_deadline_ms = time_later(r->claim_deadline_ms, s->claim->deadline_ms);
+	else
+		r->lease_ns = time_later(r->lease_ns, s->lease_ns);
+}
+
+/* A session can be renewed until the entry is applied, so this counts a whole lease. */
+int64_t removed_holders_left_ns(const struct master *m, const struct removed_holders *r)
+{
+	const int64_t claim_ns = claim_clock_left_ns(&m->claims.clock, m->session_now_ns,
+						     r->claim_deadline_ms);
+
+	/* The claim clock is rounded, and a result of 0 would mean "not known". */
+	return time_later(lease_longest(m->cell, r->lease_ns), claim_ns + NS_PER_MS);
+}
+
+/* An extension may have been ahead of the entry in the log. */
+void removed_holders_applied(struct open_call *c, const struct outcome *outcome)
+{
+	struct removed_holders *r;
+
+	if (c->kind != MESSAGE_REVOKE_LOCK && c->kind != MESSAGE_END_SESSION_OF)
+		return;
+	r = c->kind == MESSAGE_REVOKE_LOCK ? &c->revoking->removed : &c->removed;
+	for (uint32_t i = 0; i < outcome->effect_count; i++) {
+		const struct effect *f = &outcome->effects[i];
+
+		if (f->kind == EFFECT_HOLD_ENDED && f->of_claim)
+			r->claim_deadline_ms = time_later(r->claim_deadline_ms,
+							  f->claim_deadline_ms);
+	}
+}
 
 /* Proposes a batch but for its last entry, which is returned. False: no grant is left. */
 static bool batch_propose(struct master *m, const struct moment *at, struct revoking *v,
@@ -42,6 +78,7 @@ static bool batch_propose(struct master *m, const struct moment *at, struct revo
 		    h->grant.revision.n > v->granted_until)
 			continue;
 		revocation_note(&m->sessions, h, v->text);
+		removed_holders_add(&v->removed, cell_session(m->cell, h->session));
 		if (count++ > 0)
 			propose(m, at, ret_last);
 		e.revoke.grant = v->last = h->grant;
@@ -123,6 +160,8 @@ void revoke_applied(struct master *m, const struct moment *at, const struct open
 {
 	struct reply out = {.kind = MESSAGE_REVOKE_LOCK, .revoke_lock.revoked = c->revoking->count};
 
+	if (c->revoking->count > 0)
+		out.revoke_lock.lease_left_ns = removed_holders_left_ns(m, &c->revoking->removed);
 	if (has_failed(r))
 		reply_error(m, c->call, MESSAGE_REVOKE_LOCK, r->error, NULL);
 	else

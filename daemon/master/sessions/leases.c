@@ -48,14 +48,19 @@ uint64_t own_session_count(const struct master *m)
 	return cell_session_count(m->cell) - cell_guest_count(m->cell);
 }
 
-/* Returns the longest lease that a former master may have given. The cell's longest lease is the
- * longest of all only if leases were once stretched (master.h). */
+/* The cell's longest lease is the longest of all only if leases were once stretched (master.h). */
+int64_t lease_longest(const struct cell *c, int64_t asked_ns)
+{
+	if (asked_ns < MASTER_LEASE_DEFAULT_NS ||
+	    cell_meta(c)->longest_lease_ns < CELL_SESSION_LEASE_MAX_NS)
+		return asked_ns;
+	return time_later(asked_ns, CELL_SESSION_LEASE_MAX_NS);
+}
+
+/* Returns the longest lease that a former master may have given. */
 static int64_t lease_given(const struct master *m, const struct session *s)
 {
-	if (s->lease_ns < MASTER_LEASE_DEFAULT_NS || s->guest != NULL ||
-	    cell_meta(m->cell)->longest_lease_ns < CELL_SESSION_LEASE_MAX_NS)
-		return s->lease_ns;
-	return CELL_SESSION_LEASE_MAX_NS;
+	return s->guest != NULL ? s->lease_ns : lease_longest(m->cell, s->lease_ns);
 }
 
 /* Makes a lease longer in a cell of many sessions. */

@@ -78,6 +78,8 @@ int64_t session_clock_at(const struct master *m, const struct moment *at);
 void session_clock_advance(struct master *m, const struct moment *at);
 /* Returns the number of the sessions that are no guests. Only these send KeepAlives. */
 uint64_t own_session_count(const struct master *m);
+/* Returns the longest lease that any master may have granted to a session that asked for this. */
+int64_t lease_longest(const struct cell *c, int64_t asked_ns);
 /* Makes the lease of a session that is older than this mastership. Only for lease_find(). */
 struct lease *lease_inherit(struct master *m, const struct session *s);
 /* Makes the lease of a session that was created just now. */

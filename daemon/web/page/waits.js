@@ -66,7 +66,8 @@ function drawCircle({length, links}) {
 	const drawn = figure("circle", make("figcaption", `Deadlock of ${number(length)} sessions, `, {}, make("span", "", {class: "age"})),
 		bottom + 4, parts, sentences);
 	drawn.append(make("p", `To end it, stop one of these programs, or end the session of ${who(links[0])}:`),
-		make("p", null, {}, ...copyable(`chubby session end ${links[0].session}`)));
+		make("p", null, {}, ...copyable(`chubby session end ${links[0].session}`)),
+		make("p", "If that client cannot be notified, it may keep running beside the next holder. The command prints until when."));
 	return drawn;
 }
 

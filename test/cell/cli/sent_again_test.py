@@ -66,6 +66,7 @@ def revoked_once(*modes):
             with LosesAnAnswer(c, "RevokeLock", lambda: None) as proxy:
                 said = c.chubby("revoke", "--yes", "--json", "--servers", proxy.address, PATH)
             assert json.loads(said.stdout)["revoked"] == len(modes), said.stdout
+            assert json.loads(said.stdout)["lease_left_ms"] == 60000, "the lease is not known"
             assert [p["pid"] for p in parties()] == [jobs[-1].pid], parties()
         finally:
             for job in jobs:

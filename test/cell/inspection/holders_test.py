@@ -5,6 +5,7 @@ import os
 import pty
 import re
 import subprocess
+import time
 
 from lib import cases, raw, release
 from lib import cell as cells
@@ -130,6 +131,56 @@ def revoked():
         says(screen(c, "who", A, status=1), "cause unknown")
 
 
+def bound(c, *words, **more):
+    """Runs a command that removes holders. Returns its lease, total and protected seconds."""
+    began_ms = time.time() * 1000
+    r = c.chubby(*map(str, words), "--json", **more)
+    told = json.loads(r.stdout)
+    says(r.stderr, "may keep running until", "only a fence")
+    assert began_ms - 1 <= told["may_run_until_unix_ms"] - told["may_run_ms"] <= time.time() * 1000
+    return [told[name] / 1000 for name in ("lease_left_ms", "may_run_ms", "protected_ms")]
+
+
+@case
+def unnotified():
+    """revoke and session end say how long a holder that hears nothing may run"""
+    with sessions(0) as (c, _), contextlib.closing(raw.Raw(raw.master_of(c.servers))) as r:
+        for name, lease_s, delay_s, stop_s in ("a", 40, 20, 20), ("b", 50, 0, 5):
+            user = raw.User(r, lease_ms=lease_s * 1000)
+            acquire(user, A + name, f"{A}{name}2", delay_ms=delay_s * 1000)
+            for words in ["revoke", "--yes", A + name], ["session", "end", user.id]:
+                assert bound(c, *words) == [lease_s, lease_s + stop_s, delay_s], words
+        for lease_ms in 30000, 45000, 35000:
+            user = raw.User(r, lease_ms=lease_ms)
+            user.acquire(user.open(A), raw.pb.LOCK_SHARED)
+        assert bound(c, "revoke", "--yes", A) == [45, 60, 15]
+        assert "may_run_ms" not in ask(c, "revoke", "--yes", A)
+        acquire(user, LONG, POOL, delay_ms=20000)
+        for words in ["revoke", "--yes", POOL], ["session", "end", str(user.id)]:
+            says(c.chubby(*words).stderr, "(55s from now): its lease, and 20 s to stop",
+                 "the lock-delay protects your data for the first 20 s")
+        _, guest = raw.User(r).visit()
+        assert bound(c, "session", "end", guest.guest) == [60, 65, 0]
+
+
+@case
+def extended_meanwhile():
+    """revoke warns before it asks, and its result includes what happened while it was asking"""
+    with cells.Cell(replicas=1) as c:
+        c.chubby("claim", A, "--id", "a", "--for", "10m")
+        keyboard, terminal = pty.openpty()
+        with open(keyboard, "wb", 0) as keys, open(terminal, "rb") as its_input, \
+                subprocess.Popen([cells.CHUBBY, "revoke", "--json", A], env=c.env, text=True,
+                                 stdin=its_input, stdout=subprocess.PIPE,
+                                 stderr=subprocess.PIPE) as p:
+            shown = "".join(p.stderr.readline() for _ in range(3))
+            c.chubby("extend", A, "--id", "a", "--for", "5h")
+            keys.write(b"y\n")
+            told = json.loads(p.communicate(timeout=cases.HANG_S)[0])
+        says(shown, "is not notified, and may keep running until", "only a fence")
+        assert 4.9 < told["may_run_ms"] / 3600000 < 5.1 and told["protected_ms"] == 0, told
+
+
 @case
 def semaphore():
     """the waiters of a semaphore are shown as waiters, and a delayed slot is not called free"""
@@ -172,6 +223,9 @@ def team():
             c.chubby("acl", "set", A, "--read", "look", "--write", "look")
             r = c.chubby("session", "show", str(holder), tls=ann, check=False)
             assert (r.returncode, r.stdout) == (2, ""), r
+            # The role operate includes look, so whoever may revoke also learns the lease.
+            c.chubby("put", "/ls/local/acl/operate", "spiffe://local/client/ann")
+            assert bound(c, "revoke", "--yes", A, tls=ann) == [12, 27, 15]
 
 
 @cases.nightly_case
@@ -188,3 +242,4 @@ def old_cell():
             says(c.chubby(*words).stderr, "upgrade the cell")
         told = ask(c, "session", "show", bob.id)
         assert [p["path"] for p in told["held"] + told["awaited"]] == [LONG, A], told
+        assert bound(c, "revoke", "--yes", LONG)[0] == bound(c, "session", "end", ann.id)[0] == 60

@@ -398,6 +398,26 @@ static void the_audit_log_omits_ids_and_repeated_waits(void **state)
 				  "Unclaim() Acquire(exclusive, after a wait) ");
 }
 
+static void a_revocation_reports_an_extension_that_was_ahead_of_it(void **state)
+{
+	struct world *w = *state;
+	struct request extend = request_of(MESSAGE_EXTEND, "a");
+	struct request revoke = {.kind = MESSAGE_REVOKE_LOCK,
+				 .principal = bytes_of_text(ADMINISTRATOR)};
+	struct call_id call;
+
+	done(w, MESSAGE_CLAIM, "a");
+	extend.claim.life_ns = 10 * LIFE_NS;
+	revoke.revoke_lock.path = bytes_of_text(PATH);
+	w->hold = true;
+	world_send(w, 1, &extend);
+	call = world_send(w, 0, &revoke);
+	w->hold = false;
+	world_take(w);
+	assert_in_range(expect(w, call, ERROR_OK)->revoke_lock.lease_left_ns, 10 * LIFE_NS,
+			11 * LIFE_NS);
+}
+
 #define TEST_FORMAT_8(f) cmocka_unit_test_setup_teardown(f, set_up_without_absence, tear_down)
 
 int main(void)
@@ -408,6 +428,7 @@ int main(void)
 		TEST(rounding_does_not_shorten_a_life),
 		TEST(a_failover_adds_at_most_a_second),
 		TEST(an_extension_beats_a_proposed_expiry),
+		TEST(a_revocation_reports_an_extension_that_was_ahead_of_it),
 		TEST(entries_that_the_log_refuses_are_repeated),
 		TEST(a_waiter_keeps_its_place_and_collects_by_repeating),
 		TEST(an_abandoned_call_does_not_get_a_full_life),

@@ -324,6 +324,38 @@ static void revoke_sent_again(void **state)
 	world_free(&w);
 }
 
+/* Property: the reply covers a lease that is stretched after the request arrived, and
+ * one that a former master granted. */
+static void replies_bound_the_lease(void **state)
+{
+	struct request revoke = {.kind = MESSAGE_REVOKE_LOCK};
+	struct request end = {.kind = MESSAGE_END_SESSION_OF};
+	struct request create = {.kind = MESSAGE_CREATE_SESSION};
+	struct request acquire = {.kind = MESSAGE_ACQUIRE, .acquire.mode = WIRE_LOCK_EXCLUSIVE};
+	struct call_id call;
+	struct world w;
+
+	(void)state;
+	world_new_stretching(&w, 2);
+	world_begin(&w);
+	acquire.session = end.end_session_of.session = world_session(&w, 1);
+	acquire.handle = world_open(&w, acquire.session, "/ls/local/x", 1);
+	assert_true(world_call(&w, 1, &acquire)->acquire.grant.present);
+	world_session(&w, 2);
+	w.hold = true;
+	world_send(&w, 3, &create);
+	world_apply_next(&w); /* The third session makes the master propose longer leases. */
+	revoke.revoke_lock.path = bytes_of_text("/ls/local/x");
+	call = world_send(&w, 0, &revoke);
+	w.hold = false;
+	world_take(&w);
+	assert_int_equal(world_answer(&w, call)->reply.revoke_lock.lease_left_ns, 60 * NS_PER_S);
+	assert_int_equal(world_call(&w, 0, &revoke)->revoke_lock.lease_left_ns, 0);
+	world_fail_over(&w);
+	assert_int_equal(world_call(&w, 0, &end)->end_session_of.lease_left_ns, 60 * NS_PER_S);
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -331,7 +363,7 @@ int main(void)
 		cmocka_unit_test(pages_of_locks),        cmocka_unit_test(pages_of_large_locks),
 		cmocka_unit_test(arguments_stay_unseen), cmocka_unit_test(pages_of_sessions),
 		cmocka_unit_test(revoke_by_session),     cmocka_unit_test(ended_while_unmarked),
-		cmocka_unit_test(revoke_sent_again),
+		cmocka_unit_test(revoke_sent_again),     cmocka_unit_test(replies_bound_the_lease),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

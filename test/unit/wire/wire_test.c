@@ -122,6 +122,7 @@ static void assert_same(const struct fields *t, const void *a, const void *b)
 	X(wire_principal, PrincipalStatus)                                                         \
 	X(wire_znode_root, ZnodeRoot)                                                              \
 	X(wire_unused_node, UnusedNode)                                                            \
+	X(wire_replies[MESSAGE_END_SESSION_OF], EndSessionOfReply)                                 \
 	X(wire_replies[MESSAGE_REVOKE_LOCK], RevokeLockReply)                                      \
 	X(wire_replies[MESSAGE_TRANSFER_MASTER], TransferMasterReply)                              \
 	X(wire_replies[MESSAGE_BACKUP], BackupChunk)                                               \
