@@ -590,7 +590,8 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_set_sequencer(struct chubby_h
 								 struct chubby_error *ret_error);
 
 /* Asks the master whether the grant of the sequencer is valid. SEQUENCER_INVALID: the grant is
- * over, it belongs to another cell, or the text is no sequencer. `ret_token` may be NULL. */
+ * over, it belongs to another cell, or the text is no sequencer. `ret_token` may be NULL. Restoring
+ * a backup revives the grants of the claims in it, and a rollback revives all in its snapshot. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_check_sequencer(struct chubby *cell,
 								   const char *sequencer,
 								   uint64_t *ret_token,
