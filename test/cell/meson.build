@@ -161,6 +161,7 @@ cell_tests = [
   ['events',           'nightly', 300, 'events'],
   ['example_fences',   'cell',    240, 'examples'],
   ['examples',         'cell',    240, 'examples'],
+  ['exclusion',        'cell',    900, ''],
   ['failover',         'cell',    600, 'worker'],
   ['fence_eviction',   'cell',    400, ''],
   ['fence_locks',      'cell',    120, ''],

@@ -4,7 +4,6 @@ by itself, and the example of docs/node.md.
 The packages have the versions that the page names, and are kept in the build directory.
 """
 import contextlib
-import os
 import queue
 import re
 import shutil
@@ -13,14 +12,14 @@ import subprocess
 import threading
 import time
 
-from lib import cases
+from lib import cases, node
 from lib import cell as cells
 from lib.cases import case
 from lib.cell import TOP
+from lib.node import ROOM
 
 PROTO = f"{TOP}/proto"
 EXAMPLE = f"{TOP}/docs/examples/chubby_lock.mjs"
-ROOM = os.path.abspath(f"{cells.BUILD}/test/cell/node")
 LOCK, FILE = "/ls/local/job", "/ls/local/orders"
 LEASE_S = 12
 CLIENT = """
@@ -215,14 +214,7 @@ def paused() -> None:
 @contextlib.contextmanager
 def installed():
     """Does what the page says."""
-    cases.needs("npm")
-    with open(f"{TOP}/docs/node.md", encoding="utf-8") as f:
-        command = re.search(r"(?m)^npm install .*$", f.read()).group().split()
-    os.makedirs(ROOM, exist_ok=True)
+    node.install()
     shutil.copy(EXAMPLE, ROOM)
     shutil.copy(f"{PROTO}/chubby/v1/chubby.proto", ROOM)
-    if subprocess.run([*command, "--silent", "--no-audit", "--no-fund", "--ignore-scripts",
-                       "--prefer-offline", "--no-package-lock", "--save-exact"], cwd=ROOM,
-                      timeout=120, check=False).returncode != 0:
-        raise cases.Skipped("npm reaches no packages")
     yield
