@@ -10,7 +10,7 @@
  *   offer.c                   waits for a slot or a job
  *   claim.c                   locks with a time to live
  *   watch.c, changes.c        watches of handles, and changes of paths
- *   tool.h                    what only the command line tool may call
+ *   tool.h                    what only the command line tool and holds may call
  */
 #ifndef CHUBBY_API_API_H
 #define CHUBBY_API_API_H
@@ -18,10 +18,6 @@
 #include "driver/call.h"
 
 #define LOCK_DELAY_MAX_MS 60000
-
-/* ---- connect.c ------------------------------------------------------------------------------ */
-/* Does the same as chubby_disconnect(), but waits no longer even for a master that is busy. */
-void disconnect_within(struct chubby *cell, int64_t wait_ns);
 
 /* ---- node.c --------------------------------------------------------------------------------- */
 /* Do the same as chubby_open() and chubby_close(), with the time at which the caller stops

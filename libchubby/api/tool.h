@@ -1,4 +1,4 @@
-/* Calls in a session that only the command line tool uses. They are not a stable interface. */
+/* Calls in a session for the command line tool and holds. They are not a stable interface. */
 #ifndef CHUBBY_API_TOOL_H
 #define CHUBBY_API_TOOL_H
 
@@ -8,6 +8,8 @@
 /* Does the same as chubby_disconnect(). False: the cell did not confirm that it has ended the
  * session, so that its locks may stay taken for a while. */
 bool operator_disconnect(struct chubby *cell);
+/* Does the same as chubby_disconnect(), but waits no longer even for a master that is busy. */
+void disconnect_within(struct chubby *cell, int64_t wait_ns);
 
 /* Returns why the session is over or could not begin, or else what this process lacks to reach the
  * cell; NULL: neither. The text stays until chubby_disconnect(). */

@@ -9,6 +9,7 @@
 #include <utlist.h>
 
 #include "api/api.h"
+#include "api/tool.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/os/thread.h"
