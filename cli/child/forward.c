@@ -121,15 +121,16 @@ static bool group_was_signalled(struct forward *f, const struct forwarded *s)
 /* Signals what is left of a command that has ended. */
 static void signal_leftovers(const struct forward *f, int number, bool our_group_knows)
 {
+	const pid_t group = f->reaches_all ? GROUP_ANY : f->group;
 	const struct selection which = {
 		.command = f->command->pid,
 		.started_at = f->command->started_at,
 		.except = &f->witness.pid,
 		.except_count = 1,
-		.groups = {f->group, our_group_knows ? f->group : getpgrp()},
+		.groups = {group, our_group_knows ? group : getpgrp()},
 	};
 
-	if (!our_group_knows || f->group != getpgrp())
+	if (!our_group_knows || group != getpgrp())
 		(void)selection_signal(&which, number);
 }
 
@@ -236,9 +237,10 @@ void forward_now(struct forward *f, const struct signalfd_siginfo *info)
 	f->deferred_is_own = true;
 }
 
-void forward_command_ended(struct forward *f)
+void forward_command_ended(struct forward *f, int status)
 {
 	f->command_ended = true;
+	f->reaches_all = status_tells_of_time_limit(status);
 	forward_release(f);
 	if (f->passed_on != 0)
 		signal_leftovers(f, f->passed_on, f->passed_on_to_all);

@@ -215,7 +215,9 @@ static void signals_pass_on(struct holding *h)
 	reap(h);
 	if (h->command_ended && !had_ended) {
 		signals_queue(h); /* the signal that ended the command may have come a moment ago */
-		forward_command_ended(&h->forward);
+		forward_command_ended(&h->forward, h->command_status);
+		h->timed_out = status_tells_of_time_limit(h->command_status) &&
+			       !signal_asks_to_end(h->asked_to_end);
 	}
 	/* Stop this process too, since a shell waits for it, and not for the command. If only the
 	 * command was stopped, it may be continued alone: then this process must be awake. */

@@ -17,11 +17,16 @@
 /* timeout(1) exits with this status once its own child has exited after the signal. */
 #define STATUS_OF_TIME_LIMIT 124
 
+bool status_tells_of_time_limit(int status)
+{
+	return WIFEXITED(status) && WEXITSTATUS(status) == STATUS_OF_TIME_LIMIT;
+}
+
 bool status_tells_of_signal(int status)
 {
 	const int code = WIFEXITED(status) ? WEXITSTATUS(status) : 0;
 
-	return WIFSIGNALED(status) || code == STATUS_OF_TIME_LIMIT ||
+	return WIFSIGNALED(status) || status_tells_of_time_limit(status) ||
 	       (code > STATUS_OF_SIGNAL && code <= STATUS_OF_SIGNAL + SIGNAL_ORDINARY_MAX);
 }
 

@@ -130,6 +130,8 @@ struct leftovers {
 bool status_tells_of_signal(int status);
 /* Does the same for the signals that ask programs to end. */
 bool status_tells_of_stop(int status);
+/* Tells whether it is the status of timeout(1) when its time is up. */
+bool status_tells_of_time_limit(int status);
 /* Tells whether something is left, apart from `except`.
  * Says so after a moment, and then from time to time. */
 bool leftovers_remain(struct leftovers *l, const char *path, const struct run *command,
@@ -202,6 +204,7 @@ struct forward {
 	const struct run *command; /* borrowed */
 	pid_t group;               /* the command's process group while it lived */
 	bool command_ended;
+	bool reaches_all;      /* signals go to the leftovers in every process group */
 	int passed_on;         /* the last signal by which we asked the command to end; 0: none */
 	int early_stop;        /* a request to end that forward_begin() has passed on; 0: none */
 	bool passed_on_to_all; /* others in our process group got it too */
@@ -240,8 +243,9 @@ int64_t forward_due_ns(const struct forward *f);
 /* Notes that a child ended and was collected: it may have been the witness. */
 void forward_reaped(struct forward *f, pid_t pid);
 /* Notes that the command has ended. What it left behind gets the signal that ended it, and those
- * that come from now on. */
-void forward_command_ended(struct forward *f);
+ * that come from now on. timeout(1) moves its work to another process group, so after its status
+ * they go to all leftovers. */
+void forward_command_ended(struct forward *f, int status);
 /* Tells whether the whole group was stopped a moment ago, and not the command alone, and whether it
  * has not been continued since. Each signal to the group counts once. */
 bool forward_group_stops(struct forward *f, int stop_signal);

@@ -65,7 +65,7 @@ static void signals_handle(struct producer *p)
 		forward_reaped(&p->forward, pid);
 		if (pid == p->command.pid && !p->forward.command_ended) {
 			p->status = status;
-			forward_command_ended(&p->forward);
+			forward_command_ended(&p->forward, p->status);
 		}
 	}
 	forward_run(&p->forward);

@@ -218,7 +218,7 @@ static int job_run(struct holding *h, struct worker *w, char *const command[])
 	w->was_handled = has_started;
 	if (h->lost || !has_started)
 		return status;
-	if (!was_interrupted(h)) {
+	if (h->timed_out || !was_interrupted(h)) {
 		w->is_settled = true;
 		if (status != 0)
 			job_fail(w->job);

@@ -180,6 +180,30 @@ def told_too():
     p.communicate()
 
 
+@case
+def told_after_time_limit():
+    """after a time limit, a signal reaches what is awaited in any process group"""
+    for tell in os.kill, os.killpg:
+        p = lock("limited", "setsid sleep 606 & exit 124")
+        assert "still run" in p.stderr.readline()
+        tell(p.pid, signal.SIGTERM)
+        p.communicate(timeout=30)
+        assert p.returncode == 124
+
+
+@case
+def job_after_time_limit():
+    """a job that ran into its time limit uses an attempt, even if its worker is then stopped"""
+    CELL.chubby("queue", "put", "/ls/local/jobs", "job")
+    take = ["queue", "take", "/ls/local/jobs", "--", "sh", "-c"]
+    with subprocess.Popen([cells.CHUBBY, *take, "sleep 607 & exit 124"], env=CELL.env, text=True,
+                          stderr=subprocess.PIPE) as p:
+        assert "still run" in p.stderr.readline()
+        p.terminate()
+        assert p.wait(30) == 124
+    assert CELL.chubby(*take, "echo $CHUBBY_TRY").stdout == "2\n"
+
+
 def names_below(pid):
     return [name_of(child) for child in descendants(pid)]
 
