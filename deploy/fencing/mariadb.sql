@@ -263,7 +263,7 @@ passing: BEGIN
         SET presented = new_token;
         SET idle = IFNULL(idle_ms, 0);
     END;
-    IF idle IS NULL THEN
+    IF idle IS NULL OR idle < 0 THEN
         SIGNAL SQLSTATE '22023'
             SET MESSAGE_TEXT = 'the fence needs an idle timeout in milliseconds, or 0 for none';
     END IF;
