@@ -112,6 +112,7 @@ void overlap_say_before(const struct overlap *o)
 			 "until %s, or later if it extends the claim first",
 			 end);
 	say_protection(o);
+	line_say("unless your storage has a fence, stop the holder's process");
 }
 
 void overlap_say_after(const struct overlap *o)
@@ -120,13 +121,11 @@ void overlap_say_after(const struct overlap *o)
 
 	end_format(final_lease_ms(o) + stopping_ms(o), end, sizeof(end));
 	if (o->has_sessions)
-		line_say("a holder that was not notified may keep running until %s: its lease, and "
-			 "%g s to stop. It can take longer if it is paused, or slow to stop "
-			 "(--kill-after)",
+		line_say("a holder that was not notified may keep running until %s. This covers "
+			 "its lease, and %g s to stop; a paused or slow holder can take longer",
 			 end, (double)stopping_ms(o) / 1000);
 	else
 		line_say("the holder of the claim may keep running until %s", end);
-	say_protection(o);
 }
 
 void overlap_describe(const struct overlap *o, json_t *j)

@@ -114,7 +114,8 @@ char *successor_wait_warning(const struct cell *c, int64_t lock_wait_ms)
 		return NULL;
 	return mem_format("the wait of %g s does not cover the old cell's leases of up to %lld s%s "
 			  "and lock-delays of up to %lld s, so a lock can have two holders. Unless "
-			  "all its clients have stopped, restore again with --lock-wait %llds",
+			  "all its clients have stopped, erase the restored data directories, and "
+			  "restore again with --lock-wait %llds",
 			  (double)lock_wait_ms / 1000, seconds_up(lease_ns),
 			  lease_ns == CELL_SESSION_LEASE_MAX_NS ? " (stretched under load)" : "",
 			  seconds_up(delay_ns), seconds_up(lease_ns) + seconds_up(delay_ns));

@@ -157,7 +157,7 @@ def unnotified():
         assert "may_run_ms" not in ask(c, "revoke", "--yes", A)
         acquire(user, LONG, POOL, delay_ms=20000)
         for words in ["revoke", "--yes", POOL], ["session", "end", str(user.id)]:
-            says(c.chubby(*words).stderr, "(55s from now): its lease, and 20 s to stop",
+            says(c.chubby(*words).stderr, "(55s from now). This covers its lease, and 20 s",
                  "the lock-delay protects your data for the first 20 s")
         _, guest = raw.User(r).visit()
         assert bound(c, "session", "end", guest.guest) == [60, 65, 0]
