@@ -59,13 +59,19 @@ static uint32_t depth_of(const struct processes *all, const struct process *p,
 	return 0;
 }
 
+static bool is_in_group(pid_t pid, pid_t group)
+{
+	if (group == GROUP_OTHERS)
+		return getpgid(pid) != getpgrp();
+	return group == GROUP_ANY || getpgid(pid) == group;
+}
+
 void descendants_select(const struct selection *which, struct processes *ret_all)
 {
 	processes_read_below(ret_all);
 	for (struct process *p = ret_all->list; p < ret_all->list + ret_all->count; p++) {
-		const pid_t group = which->groups[0] == GROUP_ANY ? GROUP_ANY : getpgid(p->pid);
-
-		if (!p->ended && (group == which->groups[0] || group == which->groups[1]))
+		if (!p->ended && (is_in_group(p->pid, which->groups[0]) ||
+				  is_in_group(p->pid, which->groups[1])))
 			p->depth = depth_of(ret_all, p, which);
 	}
 }

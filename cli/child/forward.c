@@ -121,7 +121,7 @@ static bool group_was_signalled(struct forward *f, const struct forwarded *s)
 /* Signals what is left of a command that has ended. */
 static void signal_leftovers(const struct forward *f, int number, bool our_group_knows)
 {
-	const pid_t group = f->reaches_all ? GROUP_ANY : f->group;
+	const pid_t group = f->reaches_all ? GROUP_OTHERS : f->group;
 	const struct selection which = {
 		.command = f->command->pid,
 		.started_at = f->command->started_at,

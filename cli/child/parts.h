@@ -372,6 +372,7 @@ bool has_child(void);
 bool descendants_are_hidden(bool had_siblings);
 
 #define GROUP_ANY (-1)
+#define GROUP_OTHERS (-2) /* any but that of this process */
 
 /* Sends a signal, or none if it is 0, to every process below this one that is not older than the
  * command, which started at `started_at`; except to `except`. `group`: only to processes of this

@@ -1,5 +1,6 @@
 """`chubby lock CMD` beside `flock FILE CMD`: what CMD leaves behind is under the lock, or named."""
 import errno
+import itertools
 import os
 import re
 import signal
@@ -212,16 +213,16 @@ def names_below(pid):
 def second_signal():
     """a second signal reaches what was left behind, once: from a terminal, and from `kill`"""
     worker = 'trap "echo told" TERM; while :; do sleep 0.05; done'
-    script = f"exec 2>/dev/null; sh -c '{worker}' & echo ready; wait"
-    for tell in (lambda p: os.killpg(p.pid, signal.SIGTERM)), \
-            (lambda p: os.kill(p.pid, signal.SIGTERM)):
-        p = lock("second", script)
+    script = f"exec 2>/dev/null; sh -c '{worker}' & echo ready; "
+    for tell, end in itertools.product((os.killpg, os.kill), ("wait", "exit 124")):
+        p = lock("second", script + end)
         assert p.stdout.readline() == "ready\n"
         cells.wait_for("the worker", lambda: "sleep" in names_below(p.pid))
+        said = "" if end == "wait" else p.stderr.readline()
         for _ in range(2):
-            tell(p)
+            tell(p.pid, signal.SIGTERM)
             assert p.stdout.readline() == "told\n"
-        said = p.stderr.readline()
+        said = said or p.stderr.readline()
         assert "still run" in said, said
         assert p.poll() is None
         os.kill(p.pid, signal.SIGUSR1)  # means nothing to them
