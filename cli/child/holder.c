@@ -19,7 +19,7 @@
 #define TIMEOUT_TRY_MS 3000
 /* A wait for an overloaded cell is reported after this time, which exceeds a failover. */
 #define OVERLOAD_AFTER_NS (5 * NS_PER_S)
-/* After the lease has run out, only a cell that answers within this time is told of the exit. */
+/* With --kill-after 0, the longest wait for the cell after the lease has run out. */
 #define CLOSE_AFTER_LOSS_NS (250 * NS_PER_MS)
 
 /* ---- news of the library -------------------------------------------------------------------- */
@@ -344,9 +344,9 @@ int holder_begin(struct holding *h, const struct cli *c, const struct holder_opt
 
 int holder_end(struct holding *h, int status)
 {
-	/* This ends the session, and the lock with it. Our exit may be what tells the caller of a
-	 * loss, so a silent cell must not delay it. */
-	if (h->lost && !chubby_session_is_safe(h->cell))
+	/* This ends the session, and the lock with it. With --kill-after 0, the caller wants to
+	 * learn of a loss from our exit, so a silent cell must not delay that. */
+	if (h->lost && h->options->kill_after_ms == 0 && !chubby_session_is_safe(h->cell))
 		disconnect_within(h->cell, CLOSE_AFTER_LOSS_NS);
 	else if (h->cell != NULL && !operator_disconnect(h->cell) && h->held && !h->lost)
 		say("%s: the cell did not confirm that the lock is free: others get it when this "
