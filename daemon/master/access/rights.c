@@ -138,7 +138,12 @@ enum error caller_check(const struct master *m, const struct request *r,
 	has = access_role(&a, r->principal, &role_why);
 	if (has >= needed)
 		return ERROR_OK;
-	if (has == ROLE_NONE)
+	if (r->kind == MESSAGE_LIST_LOCKS)
+		access_say(why,
+			   "listing all locks needs the role look, but `chubby locks DIR` lists "
+			   "those that you may access: %s",
+			   role_why.text);
+	else if (has == ROLE_NONE)
 		access_say(why, "%s needs the role %s: %s", message_kind_name(r->kind),
 			   role_name(needed), role_why.text);
 	else

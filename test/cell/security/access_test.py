@@ -98,7 +98,7 @@ def reasons(c):
 def roles(c):
     """who may look, operate, and administer"""
     as_(c, "bob", "status", status=77, says="look")
-    as_(c, "bob", "locks", status=77, says="look")
+    as_(c, "bob", "locks", status=77, says="role look, but `chubby locks DIR` lists")
     assert as_(c, "bob", "sessions", status=77, says="look") == ""
     c.chubby("put", "/ls/local/acl/look", "spiffe://local/client/bob")
     as_(c, "bob", "status")
