@@ -1,7 +1,13 @@
 """A real cell for tests, on loopback and in a directory of its own.
 
-Environment: CHUBBY_BUILD, the build directory; CHUBBY_TEST_TLS=1, each cell of `chubbyd dev` speaks
-TLS, and all that a test starts has an administrator's certificate.
+Environment:
+  CHUBBY_BUILD               the build directory
+  CHUBBY_TEST_TLS=1          each cell of `chubbyd dev` speaks TLS, and all that a test starts has
+                             an administrator's certificate
+  CHUBBY_TEST_PRODUCTION=1   each cell has the production profile, whatever the test asks for: five
+                             replicas that do not run as root, mutual TLS, ACLs, DNS names, the
+                             shipped leases, and no TCP_RTO_MAX_MS. It needs root. A test file that
+                             always wants it calls production.select(); see lib/production.py.
 """
 from __future__ import annotations
 
@@ -11,6 +17,7 @@ import os
 import re
 import shutil
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -19,7 +26,7 @@ import time
 import urllib.request
 from typing import Any, Callable, Iterable, Mapping, Sequence
 
-from lib import cases, ports, processes, reports
+from lib import cases, ports, processes, production, reports
 
 TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 BUILD = os.path.abspath(os.environ.get("CHUBBY_BUILD", os.path.join(TOP, "build")))
@@ -27,6 +34,7 @@ CHUBBYD = os.path.join(BUILD, "daemon", "chubbyd")
 CHUBBY = os.path.join(BUILD, "cli", "chubby")
 WORKER = os.path.join(BUILD, "test", "cell", "worker")
 DRIVER = os.path.join(BUILD, "test", "bench", "driver")
+SUPERVISOR = os.path.join(TOP, "test", "lib", "supervisor.py")
 TLS = os.environ.get("CHUBBY_TEST_TLS") == "1"
 
 # A master keeps this lease through the stalls of a busy machine. Each failover takes as long.
@@ -107,6 +115,10 @@ class Cell:
     `chubbyd dev` runs the replicas, and restarts one that dies. With `by_hand` they are children of
     the test, which starts and stops each of them, and may add machines up to number 10.
 
+    In the production profile, supervisor.py replaces `chubbyd dev`, and the arguments `replicas`,
+    `tls` and `lease_ms` are ignored. `env` then has the certificate of an application without a
+    role. The ACLs are set up when the whole cell first starts.
+
       options     go to every replica
       lease_ms    is the master's lease, or DEFAULTS
       started     False: the test calls start()
@@ -129,9 +141,14 @@ class Cell:
                  addresses: Callable[[int], Sequence[str | None]] | None = None,
                  forwarded: bool = False, joining: bool = False, maker: str | None = None,
                  inside: Callable[[int], list[str]] | None = None, web: bool = True) -> None:
+        self.production = self.lacks_acls = production.is_selected()
+        if self.production:
+            production.enter()
+            replicas, tls, lease_ms = production.REPLICAS, True, DEFAULTS
         self.replicas, self.options, self.name = replicas, list(options), name
         self.lease_ms, self.starts_itself = lease_ms, started
         self.by_hand = bool(by_hand or addresses or joining or maker or inside or not web)
+        self.made_by_dev = not self.by_hand and not self.production
         self.tls = TLS and not self.by_hand if tls is None else tls
         self.addresses = addresses or (lambda i: (None, None))
         self.inside = inside or (lambda i: [])
@@ -149,13 +166,15 @@ class Cell:
         Cell.open_cells.append(self)
         assert self.env  # Clients keep the environment of this moment.
         try:
-            if self.by_hand:
+            if not self.made_by_dev:
                 self.make(*self.first_machines())
-            if self.by_hand and self.tls:
+            if not self.made_by_dev and self.tls:
                 self.pki("init", self.tls_of("authority"), "--cell", self.name)
                 self.certificate("administrator", "administrator", "dev")
                 for i in self.first_machines():
                     self.certify_replica(i)
+            for who in (production.APPLICATION, *production.ROLES) if self.production else ():
+                self.certificate(who)
             if self.starts_itself:
                 self.start()
         except BaseException:
@@ -187,8 +206,11 @@ class Cell:
     @functools.cached_property
     def data(self) -> str:
         path = tempfile.mkdtemp(prefix="chubby-cell-")
-        if self.by_hand and self.tls:
+        if not self.made_by_dev and self.tls:
             os.mkdir(os.path.join(path, "tls"))
+        if self.production:
+            os.chmod(path, 0o711)
+            os.chmod(os.path.join(path, "tls"), 0o711)
         return path
 
     @functools.cached_property
@@ -206,10 +228,19 @@ class Cell:
         env = dict(os.environ, CHUBBY_SERVERS=self.servers, CHUBBY_CELL="local")
         env.pop("CHUBBY_TLS", None)
         if self.tls:
-            env["CHUBBY_TLS"] = self.tls_of("administrator")
-        if self.tls and TLS:  # for programs that get no environment of their own
+            env["CHUBBY_TLS"] = self.tls_of(
+                production.APPLICATION if self.production else "administrator")
+        if self.tls and TLS or self.production:  # for programs that get no environment of their own
             os.environ["CHUBBY_TLS"] = env["CHUBBY_TLS"]
         return env
+
+    def env_for(self, *arguments: str) -> dict[str, str]:
+        """Returns the environment for the tool with these arguments. In the production profile, a
+        command that needs a role gets the certificate of a principal with that role."""
+        who = production.who_runs(arguments)
+        if self.production and who != production.APPLICATION:
+            return dict(self.env, CHUBBY_TLS=self.tls_of(who))
+        return dict(self.env)
 
     def first_machines(self) -> range:
         return range(1, self.replicas + 1)
@@ -226,11 +257,19 @@ class Cell:
     def loopback(self, offset: int) -> str:
         return f"127.0.0.1:{self.base + offset}"
 
+    def usual_address(self, i: int, offset: int) -> str:
+        if self.production:
+            return f"{production.name_of(i)}:{self.base + offset + i}"
+        return self.loopback(offset + i)
+
     def clients_at(self, i: int) -> str:
-        return self.addresses(i)[0] or self.loopback(i)
+        return self.addresses(i)[0] or self.usual_address(i, 0)
 
     def peers_at(self, i: int) -> str:
-        return self.addresses(i)[1] or self.loopback(100 + i)
+        return self.addresses(i)[1] or self.usual_address(i, 100)
+
+    def web_at(self, i: int) -> str:
+        return self.usual_address(i, 200)
 
     def alive(self) -> str:
         """Returns the servers that the tool asks: in a cell by hand, where replicas listen now."""
@@ -241,7 +280,7 @@ class Cell:
     def replica_options(self, *machines: int) -> list[str]:
         """Returns the options that name these machines to `chubbyd init` and `restore`."""
         return [f"--replica={i}={self.clients_at(i)},{self.peers_at(i)}" +
-                (f",{self.loopback(200 + i)}" if self.web else "")
+                (f",{self.web_at(i)}" if self.web else "")
                 for i in machines or self.first_machines()]
 
     def make(self, *machines: int) -> None:
@@ -282,6 +321,8 @@ class Cell:
     # -- replicas ----------------------------------------------------------------------------
 
     def common_options(self) -> list[str]:
+        if self.production:
+            return [*production.OPTIONS, *self.options]
         if self.lease_ms is DEFAULTS:
             return list(self.options)
         # The master counts a follower as silent after three heartbeats.
@@ -298,9 +339,26 @@ class Cell:
         for i in machines or (self.first_machines() if self.by_hand else ()):
             self.start_by_hand(i, list(options), how)
         if not machines and not self.by_hand:
-            self.start_dev()
+            self.start_supervisor() if self.production else self.start_dev()
+        if not machines and self.lacks_acls:
+            production.set_up_access(self)
+            self.lacks_acls = False
         if not machines:
             self.settle()
+
+    def prepare_run(self, i: int) -> list[str]:
+        """Returns the command that runs a replica, without its options."""
+        program = [self.programs.get(i, CHUBBYD)]
+        if self.production:
+            production.give_to(i, self.directory(i), self.tls_of(i))
+            program = production.daemon_command(i, program[0], self.data)
+        return [*self.inside(i), *program, "run", "--data", self.directory(i)]
+
+    def start_supervisor(self) -> None:
+        commands = {
+            self.directory(i): [*self.prepare_run(i), *self.common_options(), *self.tls_options(i)]
+            for i in self.first_machines()}
+        self.dev = subprocess.Popen([sys.executable, "-I", SUPERVISOR, json.dumps(commands)])
 
     def start_dev(self) -> None:
         self.dev = subprocess.Popen(
@@ -312,7 +370,7 @@ class Cell:
         assert i not in self.running or self.running[i].poll() is not None, f"replica {i} runs"
         words = [*self.common_options(), *self.tls_options(i)]
         if self.web:
-            words += ["--listen-web", self.loopback(200 + i)]
+            words += ["--listen-web", self.web_at(i)]
         if self.forwarded:
             words += ["--listen", self.loopback(i), "--listen-peer", self.loopback(100 + i)]
         if self.joining:
@@ -320,9 +378,8 @@ class Cell:
         words += options
         self.listening[i] = dict(zip(words, words[1:])).get("--listen", self.clients_at(i))
         with open(self.log_path(i), "ab") as log:
-            self.running[i] = subprocess.Popen(
-                [*self.inside(i), self.programs.get(i, CHUBBYD), "run", "--data",
-                 self.directory(i), *words], **{"stderr": log, **how})
+            self.running[i] = subprocess.Popen([*self.prepare_run(i), *words],
+                                               **{"stderr": log, **how})
 
     def stop(self, *machines: int, how: int = signal.SIGTERM) -> None:
         """Stops these replicas until the test starts them or allows restarts; or the whole cell."""
@@ -474,8 +531,18 @@ class Cell:
             return f.read()
 
     def page(self, i: int, path: str) -> str:
-        with DIRECT.open(f"http://{self.loopback(200 + i)}{path}", timeout=cases.HANG_S) as answer:
+        opener, scheme = DIRECT, "http"
+        if self.production:
+            opener, scheme = self.web_client("observer"), "https"
+        with opener.open(f"{scheme}://{self.web_at(i)}{path}", timeout=cases.HANG_S) as answer:
             return answer.read().decode()
+
+    def web_client(self, who: str) -> urllib.request.OpenerDirector:
+        """Returns a client with this certificate, for web ports with TLS."""
+        context = ssl.create_default_context(cafile=f"{self.tls_of(who)}/ca.crt")
+        context.load_cert_chain(f"{self.tls_of(who)}/tls.crt", f"{self.tls_of(who)}/tls.key")
+        return urllib.request.build_opener(urllib.request.ProxyHandler({}),
+                                           urllib.request.HTTPSHandler(context=context))
 
     def metrics(self, i: int) -> dict[str, int]:
         """Returns the whole numbers without labels, by their names without `chubby_`."""
@@ -516,7 +583,7 @@ class Cell:
                stdin: str | None = None, servers: str | None = None,
                tls: str | None = None) -> subprocess.CompletedProcess[str]:
         """Runs the tool. `tls` is the directory of another certificate, or empty for none."""
-        env = dict(self.env)
+        env = self.env_for(*arguments)
         if servers is not None or self.by_hand:
             env["CHUBBY_SERVERS"] = self.alive() if servers is None else servers
         if tls is not None:

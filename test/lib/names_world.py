@@ -107,7 +107,7 @@ class Names:
                     for r in records))
 
 
-@functools.cache
+@functools.lru_cache(maxsize=None)
 def names():
     """Those of this world."""
     return Names()

@@ -31,8 +31,8 @@ def on_terminal(c, words, *wanted):
     """Runs the tool until its output has all these texts."""
     ours, theirs = pty.openpty()
     fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 40, 80, 0, 0))
-    p = subprocess.Popen([cells.CHUBBY, *words], env=dict(c.env, TERM="xterm"), stdin=theirs,
-                         stdout=theirs, stderr=theirs)
+    p = subprocess.Popen([cells.CHUBBY, *words], env=dict(c.env_for(*words), TERM="xterm"),
+                         stdin=theirs, stdout=theirs, stderr=theirs)
     os.close(theirs)
     watchdog = threading.Timer(cases.HANG_S, p.kill)
     watchdog.start()
