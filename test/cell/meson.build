@@ -484,3 +484,5 @@ if add_languages('cpp', required: false, native: false)
   executable('hold_user_cc', 'packaging/hold_user.cc', dependencies: chubby_dep,
     override_options: ['cpp_std=c++20'], build_by_default: false)
 endif
+
+subdir('production')
