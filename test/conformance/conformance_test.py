@@ -12,7 +12,7 @@ from lib import cases, rollback
 from lib import cell as cells
 from lib.cases import bound, case, long_case, option
 from lib.gray import GrayCell
-from scene import ANSWER_S, PATH, Program, never
+from scene import ANSWER_S, PATH, STALL_S, Program, never
 from suite import CLIENT, LONGEST_S, SHORT_S, SOURCE, USUAL_S, assert_keeps, playing, shim
 
 
@@ -139,8 +139,12 @@ def cut_off(command):
         token = rival.granted("r")
         never(d.holds("a"), "two hold the lock")
         d.expect("a", "lost")
-        cases.within(0, d.came_at["a", "lost"] - rival.came_at["r", "granted"],
-                     "the news of the loss, after the next holder began,")
+        # Without a lock-delay, the notification has only the allowance for clock drift to arrive
+        # in. A busy machine can exceed that, but not by a second.
+        late_s = d.came_at["a", "lost"] - rival.came_at["r", "granted"]
+        news = f"the loss was reported {late_s:.2f} s after the next holder began"
+        never(late_s > STALL_S, news)
+        cases.assert_timely(late_s <= 0, news)
         s.mend()
         d.unlock("a")
         assert s.tokens() == [token]

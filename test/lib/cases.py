@@ -100,8 +100,8 @@ def run_again(**environment: str) -> int:
 
 def violated(evidence: Any) -> str:
     """Returns the message of a failed safety check, such as two holders, a lost write or a stale
-    read: `assert holders <= 1, cases.violated(holders)`. test/run never excuses such a failure as
-    flaky, so a check that a slow machine can fail must not use this."""
+    read: `assert holders <= 1, cases.violated(holders)`. Such a failure fails every run on its
+    commit, so a check that a slow machine can fail must not use this."""
     return f"VIOLATED {evidence}"
 
 
@@ -114,9 +114,22 @@ def seed() -> int:
     return number
 
 
+class Late(AssertionError):
+    """The case has failed by time: it has exceeded a bound or a timeout, or missed the moment that
+    it needs. If a test has no other failure, test/run repeats it once, alone."""
+
+
+def assert_timely(holds: Any, message: Any) -> None:
+    """Asserts what a correct product gets wrong only if it lacks processor time, for example that
+    no lease runs out. An order or a count that is always promised needs a plain assertion."""
+    if not holds:
+        raise Late(message)
+
+
 def within(limit_s: float, took_s: float, what: str) -> None:
-    """States a bound on a measured time. Only the gate and the soak tests enforce it."""
-    assert took_s <= limit_s or not RELEASE, f"{what} took {took_s:.2f} s, more than {limit_s:g} s"
+    """States a bound on a latency. Only the gate and the soak tests enforce it."""
+    assert_timely(took_s <= limit_s or not RELEASE,
+                  f"{what} took {took_s:.2f} s, more than {limit_s:g} s")
 
 
 def bound(limit_s: float, hang_s: float = HANG_S) -> float:
@@ -124,14 +137,10 @@ def bound(limit_s: float, hang_s: float = HANG_S) -> float:
     return limit_s if RELEASE else hang_s
 
 
-class Late(AssertionError):
-    """The case has missed the moment that it needs. The runner repeats it a few times."""
-
-
 def assert_if_in_time(holds: Any, took_s: float, window_s: float, message: Any) -> None:
     """Asserts what must hold if some steps took less than the window, such as a lease."""
-    if not holds and took_s > window_s:
-        raise Late(f"{message}, after {took_s:.2f} s in place of {window_s:g} s")
+    assert_timely(holds or took_s <= window_s,
+                  f"{message}, after {took_s:.2f} s in place of {window_s:g} s")
     assert holds, message
 
 
