@@ -54,7 +54,7 @@ test('selection', python, args: cell_run + files('selection_test.py'), suite: 'l
 # test/kubernetes/tools installs what they need.
 foreach name : ['chart', 'adoption']
   test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
-    suite: ['cell', 'nightly', name == 'chart' ? 'timed' : []], timeout: 900, priority: 900,
+    suite: ['cell', 'nightly', name == 'chart' ? 'alone' : []], timeout: 900, priority: 900,
     env: cell_env, depends: [chubbyd_exe, chubby_exe])
 endforeach
 foreach name : ['platforms', 'restore', 'resizing', 'security', 'terminating']
@@ -78,7 +78,7 @@ if not sanitized
   }
     test('kubernetes-operations-' + name, python,
       args: cell_run + files('kubernetes/operations_test.py') + words.split(),
-      suite: ['cell', 'clusters', name in ['apply-down', 'apply-partition'] ? soak : 'nightly'],
+      suite: ['cell', 'alone', name in ['apply-down', 'apply-partition'] ? soak : 'nightly'],
       timeout: 1800, env: cell_env,
       depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
   endforeach

@@ -12,7 +12,7 @@ HEAD = "from lib import cases\nfrom lib.cases import case\n"
 GOOD = '@case\ndef good():\n    "passes"\n'
 
 
-def outcome(source, ci=""):
+def outcome(source, ci="", command="report"):
     """Runs a file of cases, and returns the status and the output of test/results for it."""
     env = dict(os.environ, CI=ci)
     with tempfile.TemporaryDirectory() as room:
@@ -28,7 +28,7 @@ def outcome(source, ci=""):
                        "starttime": 1, "duration": 1, "stdout": r.stdout, "stderr": r.stderr}, f)
         r = subprocess.run(
             [sys.executable, f"{TOP}/test/results", "--commit", "abc", "--mode", "default",
-             "--run", run, "report"],
+             "--run", run, command],
             input="test build: some\n", capture_output=True, text=True, cwd=room, check=False)
     return r.returncode, r.stdout
 
@@ -53,11 +53,18 @@ def skips():
 
 @case
 def repetitions():
-    """a case that missed its time window, and passed when it was repeated, is counted"""
-    status, said = outcome('tries = []\n@case\ndef late():\n    "is late once"\n'
-                           '    tries.append(1)\n    if len(tries) == 1:\n'
-                           '        raise cases.Late("too slow")\n')
-    assert status == 0 and "repeated: build: some, late" in said, said
+    """a test is repeated only if all its failures are by time"""
+    late = '@case\ndef late():\n    "is late"\n    raise cases.Late("too slow")\n'
+    for body, is_repeated in (
+            ("pass", True),
+            ("__import__('subprocess').run(['sleep', '9'], timeout=0.01)", True),
+            ("__import__('lib.cell').cell.wait_for('nothing', bool, 0)", True),
+            ("assert 0", False),
+            ("raise cases.Late(cases.violated('two holders'))", False),
+            ("try: assert 0\n    finally: raise cases.Late('the cleanup hangs')", False)):
+        source = f'{late}@case\ndef other():\n    "varies"\n    {body}\n'
+        assert outcome(source, command="late") == (0, "some\n" * is_repeated), body
+    assert outcome(late)[0] == 1
 
 
 @case

@@ -1,4 +1,4 @@
-"""test/run on a small project of its own: records, --resume, flaky tests and safety violations."""
+"""test/run on a small project of its own: records, --resume, repetitions and safety violations."""
 import contextlib
 import json
 import os
@@ -11,27 +11,29 @@ from lib import cases
 from lib.cases import case
 from lib.cell import TOP
 
-RUNNER = ["test/run", "test/plan", "test/results", "test/timed", "test/runner/parts.py",
-          "test/runner/records.py", "test/runner/released.py", "deploy/packages.sh",
-          "deploy/dependencies.sh", "meson_options.txt"]
+RUNNER = ["test/run", "test/plan", "test/results", "test/timed", "test/runner/records.py",
+          "test/runner/released.py", "deploy/packages.sh", "deploy/dependencies.sh",
+          "meson_options.txt"]
 # Each test notes that it ran, and then does what the untracked file NAME.sh says.
 MESON = """project('small')
-foreach name : ['first', 'second']
+foreach name : NAMES
   test(name, find_program('sh'), workdir: meson.project_source_root(), suite: 'unit',
     args: ['-c', 'echo $0 >>ran; . ./$0.sh', name, '--seed', '7'])
 endforeach
 """
+LATE = "echo 'not ok 1 case: too slow [late]'; exit 1"
+LATE_ONCE = f'[ "$(grep -c $0 ran)" = 2 ] || {{ {LATE}; }}'
 
 cases.side_by_side(2)
 
 
 class Project:
-    def __init__(self, top):
-        self.top = top
+    def __init__(self, top, names):
+        self.top, self.names = top, names
         for name in RUNNER:
             (top / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(f"{TOP}/{name}", top / name)
-        (top / "meson.build").write_text(MESON)
+        (top / "meson.build").write_text(MESON.replace("NAMES", repr(list(self.names))))
         self.git("init", "-q")
         self.git("add", ".")
         self.commit()
@@ -44,45 +46,60 @@ class Project:
     def commit(self):
         self.git("commit", "-qam", "change", "--allow-empty", "--no-verify")
 
-    def run(self, *options, first=":", second=":"):
+    def run(self, *options, **scripts):
         """Returns the exit status, the tests that ran, and the output."""
-        for name, text in {"first.sh": first, "second.sh": second, "ran": ""}.items():
-            (self.top / name).write_text(text)
+        for name in self.names:
+            (self.top / f"{name}.sh").write_text(scripts.get(name, ":"))
+        (self.top / "ran").write_text("")
         r = subprocess.run(["sh", "-c", 'echo $$ >group; exec test/run --no-install "$@"', "sh",
                             *options], cwd=self.top, env={"PATH": os.environ["PATH"]}, text=True,
                            start_new_session=True, stdout=subprocess.PIPE,
                            stderr=subprocess.STDOUT, check=False)
-        print(r.stdout.replace("VIOLATED", "violated").replace("Sanitizer", " sanitizer"))
+        print(r.stdout.replace("VIOLATED", "violated").replace("Sanitizer", " sanitizer")
+              .replace("[late]", "(late)"))
         return r.returncode, sorted((self.top / "ran").read_text().split()), r.stdout
 
 
 @contextlib.contextmanager
-def project():
+def project(names=("first", "second")):
     cases.needs("git")
     with tempfile.TemporaryDirectory(prefix="small project ") as top:
-        yield Project(pathlib.Path(top))
+        yield Project(pathlib.Path(top), names)
 
 
 @case
-def flaky():
-    """--resume repeats only what failed, lists it as flaky, and starts over on a new commit"""
+def failure():
+    """a failure is not repeated, not even by --resume, which starts over on a new commit"""
     with project() as p:
         status, ran, said = p.run(second="exit 1")
         assert (status, ran) == (1, ["first", "second"])
         assert said.endswith("\n1 passed, 1 failed, 0 skipped\n")
-        status, ran, said = p.run("--resume")
-        assert (status, ran) == (0, ["second"])
-        assert "flaky: build: second (FAIL, seed 7)" in said
-        assert said.endswith("\n2 passed, 0 failed, 0 skipped\n")
-        assert p.run("--resume")[:2] == (0, [])
+        assert p.run("--resume")[:2] == (1, [])
         head = p.git("rev-parse", "HEAD")
         lines = (p.top / f"build/test-results/{head}.jsonl").read_text().splitlines()
         records = [json.loads(line) for line in lines]
         assert sorted((r["name"], r["result"]) for r in records) == [
-            ("first", "OK"), ("second", "FAIL"), ("second", "OK")]
+            ("first", "OK"), ("second", "FAIL")]
         assert all(r["commit"] == head and r["seed"] == "7" and r["wall_s"] > 0 for r in records)
+        assert p.run("--part", "sec")[:2] == (0, ["second"])
+        assert p.run("--resume")[:2] == (1, [])
         p.commit()
         assert p.run("--resume")[:2] == (0, ["first", "second"])
+
+
+@case
+def by_time():
+    """a failure by time is repeated once and listed, unless more than five tests have one"""
+    names = [f"test{number}" for number in range(6)]
+    with project(names) as p:
+        status, ran, said = p.run(**dict.fromkeys(names[1:], LATE_ONCE))
+        assert (status, ran) == (0, sorted(names + names[1:]))
+        assert "repeated: build: test1 (FAIL, seed 7)\n    not ok 1 case: too slow" in said
+        assert said.endswith("Repeated tests: 5.\n\n6 passed, 0 failed, 0 skipped\n")
+        assert p.run(**dict.fromkeys(names, LATE_ONCE))[:2] == (1, names)
+        assert p.run("--resume")[:2] == (1, [])
+        assert p.run(test0=LATE)[:2] == (1, ["test0", *names])
+        assert p.run("--resume")[:2] == (1, [])
 
 
 @case
@@ -99,15 +116,15 @@ def unsafe():
 
 
 @case
-def unanswered():
-    """a failure is not excused by a later skip, and survives the death of the whole run"""
+def killed():
+    """--resume runs what a killed run left, and a violation survives the death of the run"""
     with project() as p:
-        assert p.run(first="exit 1")[0] == 1
-        assert p.run("--resume", first="exit 77")[:2] == (1, ["first"])
+        logged = "until grep -qs $0 build/meson-logs/run.*.json; do sleep 0.1; done"
+        killer = f"timeout 20 sh -c '{logged}' late; kill -9 -$(cat group)"
+        assert p.run(first=LATE, second=killer)[0] == -9
+        assert p.run("--resume")[:2] == (0, ["first", "second"])
         p.commit()
-        # The run is killed once the violation is in Meson's log, or at the deadline.
-        logged = "until grep -qs VIOLATED build/meson-logs/run.*.json; do sleep 0.1; done"
-        killer = f"timeout 20 sh -c '{logged}'; kill -9 -$(cat group)"
+        killer = killer.replace("late", "VIOLATED")
         assert p.run(first="echo VIOLATED two holders; exit 1", second=killer)[0] == -9
         status, _, said = p.run("--resume")
         assert status == 1 and "fails every run on this commit" in said

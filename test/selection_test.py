@@ -6,15 +6,12 @@ import re
 import runpy
 import shutil
 import subprocess
-import sys
 import tempfile
 
 from lib import cases
 from lib.cases import case
 from lib.cell import BUILD, TOP
-from runner import parts
 
-GATE_MINUTES = 240
 PLAN = runpy.run_path(f"{TOP}/test/plan")
 SANITIZERS = {"build-asan": ["-Db_sanitize=address,undefined"],
               "build-tsan": ["-Db_sanitize=thread", "-Db_lundef=false"]}
@@ -42,11 +39,9 @@ def defined(build):
             for test in tests]
 
 
-def selected(level, part="", shard=""):
-    wanted = parts.choose(part, shard)
+def selected(level, part="", shard="1/1"):
     return [(phase.build, name) for title, phase in PLAN["PHASES"].items()
-            if phase.build in parts.builds_of(wanted)
-            for name in PLAN["tests_of"](level, title, directory_of(phase.build), wanted)]
+            for name in PLAN["tests_of"](level, title, directory_of(phase.build), part, shard)]
 
 
 @case
@@ -60,7 +55,6 @@ def gate_and_soak():
     everything |= {(build, name) for build in SANITIZERS for name, suites in defined(build)
                    if "checked" in suites}
     assert not everything - gate - soak, everything - gate - soak
-    assert gate | soak == set(selected("nightly"))
     assert set(selected("all")) < gate
 
 
@@ -141,25 +135,12 @@ def since_release():
 
 @case
 def parts_and_shards():
-    """each test is in exactly one part and one shard, and no part is empty"""
-    by_part = {part: selected("nightly", part) for part in lines(f"{TOP}/test/nightly")}
-    assert all(by_part.values()), [part for part in by_part if not by_part[part]]
-    assert sorted(sum(by_part.values(), [])) == sorted(selected("nightly"))
+    """each test is in exactly one shard, and a part is a name, a suite or a phase"""
     shards = [selected("soak", shard=f"{k}/8") for k in range(1, 9)]
     assert all(shards) and sorted(sum(shards, [])) == sorted(selected("soak"))
-
-
-@case
-def gate_duration():
-    """the manual gives a duration for each part of the gate, and they add up to four hours"""
-    manual = pathlib.Path(TOP, "docs/releasing.md").read_text(encoding="utf-8")
-    rows = re.findall(r"(?m)^\| .* \|(.*)\| (\d+) \|$", manual)
-    listed = {part for names, _ in rows for part in re.findall(r"`([a-z0-9-]+)`", names)}
-    gate = set(selected("release"))
-    assert listed == {part for part in parts.PARTS if gate & set(selected("nightly", part))}
-    minutes = sum(int(row[1]) for row in rows)
-    print(f"the gate is documented to take {minutes} minutes", file=sys.stderr)
-    assert minutes <= GATE_MINUTES and f"add up to {minutes} minutes" in manual, minutes
+    assert selected("all", "tidy") == [("build", "tidy")]
+    assert ("build", "sim-chaos") in selected("all", "slow")
+    assert {build for build, _ in selected("all", "tsan")} == {"build-tsan"}
 
 
 @case

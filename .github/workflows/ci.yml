@@ -13,7 +13,7 @@ on:
         type: choice
         options: [all, release, soak]
       part:
-        description: One part that test/nightly lists, instead of a level
+        description: Only the tests whose name, suite or phase begins with this text
         type: string
 
 permissions:
@@ -55,13 +55,7 @@ jobs:
           SHARD: ${{ matrix.shard }}
         run: |
           chown -R root: . # git refuses a checkout that belongs to another user
-          if [ -n "$SHARD" ]; then
-            .ci/run --soak --shard "$SHARD"
-          elif [ -n "$PART" ]; then
-            .ci/run "--nightly=$PART"
-          else
-            .ci/run "--${LEVEL:-all}"
-          fi
+          .ci/run "--${LEVEL:-all}" ${SHARD:+--soak --shard "$SHARD"} ${PART:+--part "$PART"}
       - uses: actions/upload-artifact@v4
         if: always()
         with:

@@ -455,11 +455,9 @@ if get_option('b_sanitize') == 'thread'
     'checked-cli', 'checked-events', 'checked-multi', 'checked-storm']
 endif
 
-# Other tests would distort the latencies that these measure, so they run one at a time
-# where time bounds are enforced.
-timed_tests = ['cache-long', 'claim_crowd', 'claim_crowd-long', 'full_cell-long', 'shards',
-  'slow_handshakes-long', 'thin_links-long', 'watch-long', 'web_views-long', 'zookeeper-neighbours',
-  'hold_service', 'machines-13', 'packages']
+# Other tests would distort the latencies that these measure in the release gate.
+alone_tests = ['cache-long', 'claim_crowd-long', 'full_cell-long', 'slow_handshakes-long',
+  'thin_links-long', 'watch-long', 'web_views-long', 'hold_service', 'machines-13', 'packages']
 
 foreach row : cell_tests
   name = row[0]
@@ -473,7 +471,7 @@ foreach row : cell_tests
   endif
   test(name, python, args: cell_run + row.get(4, name).split(),
     suite: suites + (name in checked_nightly ? ['nightly'] : []) +
-      (name in timed_tests ? ['timed'] : []),
+      (name in alone_tests ? ['alone'] : []),
     timeout: row[2], priority: row[2], is_parallel: row[1] != 'alone',
     env: cell_env + (name.endswith('-long') ? {'CHUBBY_TEST_LONG': '1'} : {}), depends: needs)
 endforeach

@@ -17,6 +17,8 @@ from lib import release  # noqa: E402
 
 IS_FULL = cases.RELEASE or cases.LONG
 IS_PREVIOUS = release.LISTED == release.TABLE[-1]
+TIMEOUT = re.compile(r"(?m)^# (lib.cases.Late|subprocess.TimeoutExpired|_?queue.Empty|"
+                     r"AssertionError: not within)\b")
 cases.share(old_tree.assembled)
 cases.side_by_side(cases.option("at-once", 3))
 
@@ -32,9 +34,9 @@ def read_differences():
     for where, text, reason in table("differences.txt"):
         version, row, name = where.split()
         assert text and release.find(version) and row in ROWS, f"invalid difference: {where}"
-        assert re.match(r"(corrected|reworded|racy): \S", reason), f"invalid reason: {reason}"
+        assert re.match(r"(corrected|reworded|late): \S", reason), f"invalid reason: {reason}"
         if release.find(version) == release.LISTED:
-            found.append((row, name, text, reason.startswith("racy")))
+            found.append((row, name, text, reason.startswith("late")))
     return found
 
 
@@ -90,10 +92,13 @@ def run_go(top, room, _, *selection):
 
 
 def judge(row, r, names, passed, failures):
-    expected = [(name, text) for where, name, text, is_racy in DIFFERENCES
-                if where == row and name in names and (not is_racy or name in dict(failures))]
-    problems = [f"{name} failed" for name, message in failures
-                if not any(name == n and text in message for n, text in expected)]
+    listed = [rest for where, *rest in DIFFERENCES if where == row and rest[0] in names]
+    expected = [(name, text) for name, text, is_late in listed if not is_late]
+    unexpected = [(name, message) for name, message in failures
+                  if not any(name == n and text in message for n, text in expected)]
+    late = [name for name, message in unexpected if TIMEOUT.search(message) or
+            any(name == n and text in message for n, text, _ in listed)]
+    problems = [f"{name} failed" for name, _ in unexpected if name not in late]
     problems += [f"{name} did not fail with '{text}': update differences.txt"
                  for name, text in expected
                  if not any(name == n and text in message for n, message in failures)]
@@ -102,9 +107,10 @@ def judge(row, r, names, passed, failures):
         problems.append(f"the exit status is {r.returncode}")
     if "VIOLATED" in r.stdout:
         problems.append("a safety check failed")
-    if problems:
+    if problems or late:
         print(r.stdout)
     assert not problems, f"{row}: {'; '.join(problems)}"
+    cases.assert_timely(not late, f"{row}: {' '.join(late)} failed by time")
     print(f"{row}: {len(names)} cases, {len(expected)} expected differences")
 
 

@@ -49,11 +49,11 @@ def assert_found(client, finder, file, old, new):
             env=dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0", CHUBBY_TEST_RELEASE="0"),
             check=False)
     # A planted bug must not look like a real one to test/run.
-    r.stdout = r.stdout.replace(cases.violated(""), "")
+    r.stdout = r.stdout.replace(cases.violated(""), "").replace(" [late]", "")
     if skipped := re.search(r"# SKIP (.*)", r.stdout):
         raise cases.Skipped(skipped[1])
     # A client that does not build, or does not start, proves nothing.
-    failure = re.search(rf"(?s), in {finder}\n.*# ((AssertionError|scene.Unsafe)[^\n]*)", r.stdout)
+    failure = re.search(rf"(?s), in {finder}\n.*# ((AssertionError|scene.Unsafe|lib.cases.Late)[^\n]*)", r.stdout)
     assert r.returncode == 1 and failure and "- ready" not in failure[1], r.stdout + r.stderr
     print(failure[1])
 

@@ -235,7 +235,7 @@ def all_see(watchers, wanted, seconds=ANSWER_S):
         cells.wait_for("the lists", lambda: all(w.list == wanted for w in watchers), seconds)
     except AssertionError as error:
         differences = {" ".join(sorted((w.list or set()) ^ wanted)[:5]) for w in watchers}
-        raise AssertionError(f"{error}; they differ in {differences}") from None
+        raise type(error)(f"{error}; they differ in {differences}") from None
 
 
 @case

@@ -10,12 +10,10 @@ default settings, and outages.py has the faults.
 import collections
 import itertools
 import os
-import pathlib
-import time
 
 import outages
 from fleet import go_programs, holders
-from lib import cases, go, java, steady
+from lib import cases, go, java
 from lib import cell as cells
 from lib.cases import option
 from lib.firewall import Firewall
@@ -53,16 +51,9 @@ COMMANDS = {"java": java.fleet_holder,
 HOLDERS = option("holders", 6, release=16)
 OUTAGE_S = option("outage", 5.0, release=8.0)
 ROWS = set(filter(None, option("rows", "").split(",")))
-ATTEMPTS = 3
-IDLE_LEAST = 0.05  # With less idle CPU time than this fraction, the machine is saturated.
 
 assert ROWS <= {row.fault.__name__ for rows in TABLE.values() for row in rows}, "no such row"
 cases.side_by_side(option("at-once", 9, release=2))
-
-
-def idle_s():
-    uptime = pathlib.Path("/proc/uptime").read_text(encoding="ascii")
-    return float(uptime.split()[1]) / os.cpu_count()
 
 
 def prepare(s, row, start_holders):
@@ -80,42 +71,27 @@ def prepare(s, row, start_holders):
 
 
 def play_row(s, row, title):
-    with steady.unless_stalled() as expect:
-        before = s.handshakes()
-        row.fault(s)
-        each = sum(count - before[pid] for pid, count in s.handshakes().items()) / HOLDERS
-        lapses, limit = s.fleet.seen()["lapsed"], row.large if s.is_large else row.small
-        result = (f"{title}: {lapses} of {HOLDERS} leases ran out; {each:.1f} handshakes for each "
-                  f"holder, of at most {limit:g}")
-        print(result, flush=True)
-        expect(not lapses and each <= limit, result)
+    before = s.handshakes()
+    row.fault(s)
+    each = sum(count - before[pid] for pid, count in s.handshakes().items()) / HOLDERS
+    lapses, limit = s.fleet.seen()["lapsed"], row.large if s.is_large else row.small
+    result = (f"{title}: {lapses} of {HOLDERS} leases ran out; {each:.1f} handshakes for each "
+              f"holder, of at most {limit:g}")
+    print(result, flush=True)
+    cases.assert_timely(not lapses and each <= limit, result)
     assert all(p.poll() is None for p in s.fleet.processes), f"a holder exited: {s.fleet.text()}"
 
 
 def play(client, size, rows):
-    """Plays every row, and repeats one that failed on a stalled or saturated machine."""
-    command, failures = COMMANDS[client](), []
+    command = COMMANDS[client]()
     firewall = Firewall()
     # So many replicas would starve the holders if they raised their priority.
     with cells.Cell(REPLICAS, tls=True, inside=lambda _: ["nice", "-n", "1"],
                     lease_ms=cells.DEFAULTS if cases.RELEASE else MASTER_LEASE_MS) as c:
         s = outages.Site(c, firewall, size == "large", OUTAGE_S)
         for row in rows:
-            title = f"{client}/{size}/{row.fault.__name__}"
-            for attempt in range(1, ATTEMPTS + 1):
-                began, idle_before_s = time.monotonic(), idle_s()
-                try:
-                    prepare(s, row, lambda: s.start_holders(command, HOLDERS, client == "java"))
-                    play_row(s, row, title)
-                    break
-                except AssertionError as failure:
-                    s.stop_holders()  # A holder reports only its first lapse.
-                    was_busy = idle_s() - idle_before_s < IDLE_LEAST * (time.monotonic() - began)
-                    if attempt == ATTEMPTS or not (was_busy or isinstance(failure, cases.Late)):
-                        failures.append(str(failure))
-                        break
-                    print(f"{title} is repeated: {failure}")
-        assert not failures, "\n".join(failures)
+            prepare(s, row, lambda: s.start_holders(command, HOLDERS, client == "java"))
+            play_row(s, row, f"{client}/{size}/{row.fault.__name__}")
 
 
 def add_case(client, size, part):

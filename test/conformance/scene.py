@@ -70,8 +70,9 @@ class Program:
         with self.more:
             self.more.wait_for(lambda: self.has_ended or self.said(name, *kinds), seconds)
             answer = self.said(name, *kinds)
-            assert answer, (f"{'it has exited' if self.has_ended else f'{seconds:g} s have passed'}"
-                            f" without the answer: {name} {' or '.join(kinds)}")
+            without = f"without the answer: {name} {' or '.join(kinds)}"
+            assert answer or not self.has_ended, f"it has exited {without}"
+            cases.assert_timely(answer, f"{seconds:g} s have passed {without}")
             self.answers.remove(answer)
             return answer
 
@@ -125,7 +126,7 @@ class Scene:
 
     @contextlib.contextmanager
     def playing(self):
-        """A failure on a machine that was too busy for a lease makes the runner repeat the case."""
+        """A failure on a machine that was too busy for a lease is a failure by time."""
         threading.Thread(target=self.notice_stalls, daemon=True).start()
         with contextlib.ExitStack() as stack:
             for part in *self.relays.values(), self.cell:

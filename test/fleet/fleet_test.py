@@ -12,7 +12,7 @@ import time
 
 from fleet.events import LEASE_S, outlast_leases
 from fleet.holders import C_HOLDER, Fleet
-from lib import cases, ports, steady
+from lib import cases, ports
 from lib import cell as cells
 from lib.cases import case
 from lib.cell import wait_for
@@ -109,13 +109,12 @@ def removed_ca():
         holders = start_holders("renewed", 8)
         c.pki("renew", c.tls_of("renewed"), "--pki", new)
         before = settled_handshakes(c, followers), handshakes(c, [master])
-        with steady.unless_stalled() as expect:
-            trust(bundle)
-            outlast_leases()
-            opened = handshakes(c, followers) - before[0], handshakes(c, [master]) - before[1]
-            # A holder whose handshake is slow also asks the followers.
-            expect(opened[0] < holders.count <= opened[1],
-                   f"handshakes at the followers and the master: {opened}")
+        trust(bundle)
+        outlast_leases()
+        opened = handshakes(c, followers) - before[0], handshakes(c, [master]) - before[1]
+        # A holder whose handshake is slow also asks the followers.
+        cases.assert_timely(opened[0] < holders.count <= opened[1],
+                            f"handshakes at the followers and the master: {opened}")
         assert_kept(holders)
 
         holder = start_holders("invalid", 1)
@@ -140,19 +139,18 @@ def forgotten_standbys():
         holders = Fleet(c).start(HOLDERS, at_once=5)
         wait_for_standbys(c, c.first_machines())
         master = c.wait_master()
-        with steady.unless_stalled() as expect:
-            for relay in relays.values():
-                relay.forget()
-            c.pause(master)
-            outlast_leases()
-            expect(not holders.seen()["lapsed"], f"holders had to stop: {holders.seen()}")
+        for relay in relays.values():
+            relay.forget()
+        c.pause(master)
+        outlast_leases()
+        cases.assert_timely(not holders.seen()["lapsed"], f"holders had to stop: {holders.seen()}")
         c.resume(master)
 
 
 @case
 def outage():
     """no holder is told to stop while the whole cell stands still for 8 s"""
-    with new_cell() as c, steady.unless_stalled() as expect:
+    with new_cell() as c:
         holders, commands = Fleet(c).start(10), []
         for number in range(8):
             commands.append(c.hold_lock(f"/ls/local/job-{number}"))
@@ -163,8 +161,9 @@ def outage():
         for i in c.first_machines():
             c.resume(i)
         time.sleep(LEASE_S - OUTAGE_S)  # A lease from before the outage has run out by then.
-        expect(not holders.seen()["lapsed"] and all(p.poll() is None for p in commands),
-               f"holders had to stop: {holders.seen()}")
+        cases.assert_timely(
+            not holders.seen()["lapsed"] and all(p.poll() is None for p in commands),
+            f"holders had to stop: {holders.seen()}")
 
 
 @case

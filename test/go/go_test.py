@@ -10,7 +10,7 @@ import tempfile
 import time
 
 from lib import cell as cells
-from lib import go, steady, tutorial
+from lib import cases, go, tutorial
 from lib.cases import case, long_case, nightly_case
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -194,18 +194,17 @@ def outage():
                                             stdout=subprocess.PIPE, bufsize=0))
             assert (said := holders[-1].stdout.readline()) == b"held\n", said
             time.sleep(0.25)  # Their renewals fall into different phases.
-        with steady.unless_stalled() as expect:
-            for i in c.first_machines():
-                c.pause(i)
-            time.sleep(8)
-            for i in c.first_machines():
-                c.resume(i)
-            time.sleep(4)  # A lease that was not renewed has run out by then.
-            assert all(p.poll() is None for p in holders)
-            for p in holders:
-                p.kill()
-            said = [p.communicate()[0] for p in holders]
-            expect(not any(said), f"holders had to stop: {said}")
+        for i in c.first_machines():
+            c.pause(i)
+        time.sleep(8)
+        for i in c.first_machines():
+            c.resume(i)
+        time.sleep(4)  # A lease that was not renewed has run out by then.
+        assert all(p.poll() is None for p in holders)
+        for p in holders:
+            p.kill()
+        said = [p.communicate()[0] for p in holders]
+        cases.assert_timely(not any(said), f"holders had to stop: {said}")
 
 
 @nightly_case

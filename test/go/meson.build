@@ -25,4 +25,4 @@ test('go-shards-isolation', python, suite: ['cell', 'nightly'], timeout: 900, en
 test('go-shards-isolation-long', python, suite: ['cell', 'nightly'], timeout: 900, env: go_kinds,
   args: go_isolation, depends: [go_needs, cell_programs['idle_members']])
 test('discovery-traffic', python, args: [cell_run, files('discovery_traffic_test.py')],
-  suite: ['cell', 'nightly', 'timed'], timeout: 900, env: cell_env, depends: go_needs)
+  suite: ['cell', 'nightly', 'alone'], timeout: 900, env: cell_env, depends: go_needs)

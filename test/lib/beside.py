@@ -79,7 +79,7 @@ class Subject:
         try:
             cells.wait_for("the last signal", lambda: self.log.told()[-1:] == [name(self.last)])
         except AssertionError as e:
-            raise AssertionError(f"{e}; wrapped {self.wrapped}, told {self.log.told()}") from e
+            raise type(e)(f"{e}; wrapped {self.wrapped}, told {self.log.told()}") from e
         _, err = self.process.communicate(timeout=30)
         told = self.log.told()[:-1]
         self.directory.cleanup()

@@ -11,6 +11,7 @@ Environment:
 """
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
 import os
@@ -24,7 +25,7 @@ import tempfile
 import threading
 import time
 import urllib.request
-from typing import Any, Callable, Iterable, Mapping, Sequence
+from typing import Any, Callable, Iterable, Iterator, Mapping, Sequence
 
 from lib import cases, ports, processes, production, reports
 
@@ -66,7 +67,7 @@ def wait_for(what: Any, condition: Callable[[], Any], seconds: float = cases.HAN
             return value
         waited = time.monotonic() - began
         if waited > seconds:
-            raise AssertionError(f"not within {seconds} s: {what}")
+            raise cases.Late(f"not within {seconds} s: {what}")
         threading.Event().wait(min(0.01 + waited / 10, 0.1) if interval is None else interval)
 
 
@@ -190,7 +191,7 @@ class Cell:
             Cell.open_cells.remove(self)
             self.end_clients()  # and the replicas that would not stop
             ports.release_base(self.base)
-        if kind is None or issubclass(kind, (cases.Skipped, cases.Late)):
+        if kind is None or issubclass(kind, cases.Skipped):
             shutil.rmtree(self.data, ignore_errors=True)
             return
         print(f"the cell's directory is kept: {self.data}")
@@ -472,8 +473,8 @@ class Cell:
             return last if holds(last) else None
         try:
             return wait_for(what, status_that_holds, seconds)
-        except AssertionError as e:
-            raise AssertionError(f"{e}; the status is {last}") from None
+        except cases.Late as e:
+            raise cases.Late(f"{e}; the status is {last}") from None
 
     def wait_master(self, seconds: float = cases.HANG_S, other_than: int | None = None) -> int:
         return self.wait_status("a master", lambda s: s["master"] and
@@ -563,6 +564,14 @@ class Cell:
     def epoch(self) -> int:
         """Waits for a master, and returns its epoch. Each successful election raises it."""
         return self.wait_status("a master", lambda s: s["master"], 60)["master"]["epoch"]
+
+    @contextlib.contextmanager
+    def no_election(self) -> Iterator[None]:
+        """The master must stay in office during the block, which its lease may not allow on a
+        busy machine."""
+        epoch = self.epoch()
+        yield
+        cases.assert_timely(self.epoch() == epoch, "there was an election")
 
     def members(self) -> list[dict[str, Any]]:
         return json.loads(self.chubby("member", "--json").stdout)

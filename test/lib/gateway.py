@@ -50,7 +50,7 @@ class Gateway:
             self.stop() if kind is None else self.kill()
         finally:
             ports.release_base(self.base)
-            if kind is not None and not issubclass(kind, (cases.Skipped, cases.Late)):
+            if kind is not None and not issubclass(kind, cases.Skipped):
                 print(f"-- gateway {self.address}", *self.log().splitlines()[-15:], sep="\n")
 
     @property

@@ -64,7 +64,7 @@ class ZooKeeper:
         return self
 
     def __exit__(self, kind: Any, value: Any, trace: Any) -> None:
-        if kind is not None and not issubclass(kind, (cases.Skipped, cases.Late)):
+        if kind is not None and not issubclass(kind, cases.Skipped):
             self.server.tell_logs()
         self.stop()
         ports.release_base(self.base)

@@ -19,7 +19,7 @@ cases.share(lambda: world.running(replicas=1))
 def within(seconds: float) -> Iterator[None]:
     began = time.monotonic()
     yield
-    assert time.monotonic() - began < seconds
+    cases.assert_timely(time.monotonic() - began < seconds, f"it took more than {seconds} s")
 
 
 @case

@@ -111,7 +111,7 @@ class Behind(threading.Thread):
 
     def result(self):
         self.join(PATIENCE_S)
-        assert not self.is_alive(), "a thread does not end"
+        cases.assert_timely(not self.is_alive(), "a thread does not end")
         if self.error is not None:
             raise self.error
         return self.value

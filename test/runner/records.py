@@ -1,8 +1,8 @@
 """The results of tests, taken from Meson's JSON logs and kept in one file for each commit.
 
 test/run names each log run.COMMIT.MODE.RUN.PHASE. COMMIT ends with -dirty if tracked files differ
-from the commit. MODE says whether time bounds and random seeds apply, and RUN identifies the run;
-it ends with -ci if CI=true was set.
+from the commit. MODE says whether time bounds and random seeds apply, and RUN identifies the run.
+It contains -resumed after --resume, and ends with -ci if CI=true was set.
 """
 from __future__ import annotations
 
@@ -19,7 +19,9 @@ LOGS = "build*/meson-logs/run.*"
 SKIPPED_CASE = re.compile(r"^ok +(?:\d+ )?(?:- )?(.*?) *# SKIP *(.*)$", re.MULTILINE)
 # As cmocka and the tests in Python print them.
 PASSED_CASE = re.compile(r"^(?:\[ +OK \] |ok +(?!.*# SKIP))", re.MULTILINE)
-REPEATED_CASE = re.compile(r"^# (\S+) is repeated: ", re.MULTILINE)
+# A case that has failed only by time has this mark.
+LATE_CASE = re.compile(r"^not ok .* \[late\]$", re.MULTILINE)
+FAILED_CASE = re.compile(r"^(?:not ok|FAIL|FATAL|\[ +(?:ERROR|FAILED) +\])", re.MULTILINE)
 FAILURE = re.compile(
     r"^(?:not ok|VIOLATED|FAIL|FATAL|\[ +(?:ERROR|FAILED) +\]|[# ]*\w*Error\b).*", re.MULTILINE)
 VIOLATION = re.compile(r"^.*\bVIOLATED\b.*", re.MULTILINE)
@@ -47,7 +49,7 @@ class Record:
     ci: bool  # A missing program is a failure.
     cases: int
     skipped: list[str]  # the cases, with their reasons
-    repeated: list[str]  # the cases that missed a time window, once for each repetition
+    late: bool  # It has failed only by time.
     reasons: list[str]  # why it failed, or why it skipped itself
     unsafe: str | None  # the safety violation or the sanitizer report
     log: str
@@ -75,6 +77,7 @@ def record_of(log: pathlib.Path, test: dict[str, Any]) -> Record:
     passed = test["result"] in ("OK", "EXPECTEDFAIL")
     unsafe = SANITIZER.search(output) or (None if passed else VIOLATION.search(output))
     unsafe = unsafe or (BROKEN_RULE.search(output) if test["result"] == "FAIL" else None)
+    is_late = test["result"] == "TIMEOUT" or test["result"] == "FAIL" and LATE_CASE.search(output)
     seed = SEED.search(" ".join(test["command"])) or SEED.search(output)
     last = [line for line in output.splitlines()
             if line.strip()][-1 if test["result"] == "SKIP" else -3:]
@@ -87,7 +90,7 @@ def record_of(log: pathlib.Path, test: dict[str, Any]) -> Record:
         ci=run.endswith("-ci"),
         cases=max(1, len(PASSED_CASE.findall(output))) if passed else 0,
         skipped=[f"{case}: {reason}" for case, reason in SKIPPED_CASE.findall(output)],
-        repeated=REPEATED_CASE.findall(output),
+        late=bool(is_late) and not unsafe and not FAILED_CASE.search(LATE_CASE.sub("", output)),
         reasons=[] if passed else [line[:400] for line in FAILURE.findall(output)[:6] or last],
         unsafe=unsafe[0].strip()[:400] if unsafe else None, log=str(log.with_suffix(".txt")))
 
@@ -113,9 +116,9 @@ def collect() -> None:
     DIRECTORY.mkdir(parents=True, exist_ok=True)
     for log in sorted(pathlib.Path().glob(LOGS + ".json"), key=lambda log: log.stat().st_mtime):
         commit = log.name.split(".")[1]
-        known = {(r.run, r.title) for r in load(commit)}
+        known = {(r.log, r.name) for r in load(commit)}
         found = (record_of(log, test) for test in lines_of(log))
-        new = [json.dumps(dataclasses.asdict(r)) for r in found if (r.run, r.title) not in known]
+        new = [json.dumps(dataclasses.asdict(r)) for r in found if (r.log, r.name) not in known]
         with open(DIRECTORY / f"{commit}.jsonl", "a", encoding="utf-8") as file:
             file.writelines(line + "\n" for line in new)
 

@@ -25,6 +25,7 @@ int __wrap__cmocka_run_group_tests(const char *group, const struct CMUnitTest *t
 
 /* The program's arguments, with a NULL at the end; borrowed. */
 static char **wanted;
+static bool is_late;
 
 /* glibc calls constructors with the arguments of main(), which most tests do not take. */
 __attribute__((constructor)) static void wanted_take(int count, char **arguments)
@@ -39,9 +40,12 @@ static bool is_set(const char *variable)
 	return value != NULL && strcmp(value, "1") == 0;
 }
 
-bool cases_are_timed(void)
+void cases_check_time(bool holds, const char *condition)
 {
-	return is_set("CHUBBY_TEST_RELEASE") || is_set("CHUBBY_TEST_NIGHTLY");
+	if (holds || !(is_set("CHUBBY_TEST_RELEASE") || is_set("CHUBBY_TEST_NIGHTLY")))
+		return;
+	printf("not ok %s [late]\n", condition);
+	is_late = true;
 }
 
 static bool is_wanted(const char *name)
@@ -63,7 +67,8 @@ int __wrap__cmocka_run_group_tests(const char *group, const struct CMUnitTest *t
 	while (wanted[wanted_count] != NULL)
 		wanted_count++;
 	if (wanted_count == 0)
-		return __real__cmocka_run_group_tests(group, tests, count, setup, teardown);
+		return __real__cmocka_run_group_tests(group, tests, count, setup, teardown) +
+		       is_late;
 	chosen = calloc(count, sizeof(*chosen));
 	for (size_t i = 0; i < count && chosen != NULL; i++) {
 		if (is_wanted(tests[i].name))
@@ -78,5 +83,5 @@ int __wrap__cmocka_run_group_tests(const char *group, const struct CMUnitTest *t
 	}
 	failed = __real__cmocka_run_group_tests(group, chosen, chosen_count, setup, teardown);
 	free(chosen);
-	return failed;
+	return failed + is_late;
 }

@@ -4,10 +4,9 @@
 
 #include <stdbool.h>
 
-/* Whether time bounds are enforced, as in the release gate and the soak tests. */
-bool cases_are_timed(void);
-
-/* For a bound on a measured time, which a busy machine breaks. */
-#define assert_in_time(condition) assert_true(!cases_are_timed() || (condition))
+/* States a bound on a measured time, which only the release gate and the soak tests enforce. The
+ * case continues, and the test fails by time, so that test/run repeats it once. */
+#define assert_in_time(condition) cases_check_time(condition, #condition)
+void cases_check_time(bool holds, const char *condition);
 
 #endif

@@ -117,7 +117,7 @@ def told_in_time(scenario, *arguments, **options):
         except AssertionError:
             if not any(late):
                 raise
-    raise AssertionError("this machine is too busy to tell several processes in time")
+    raise cases.Late("this machine is too busy to tell several processes in time")
 
 
 @case

@@ -7,7 +7,7 @@ import os
 import subprocess
 import time
 
-from lib import cases, steady
+from lib import cases
 from lib import cell as cells
 from lib.bystander import Bystander
 from lib.cases import case, long_case
@@ -48,7 +48,7 @@ def idle():
         created = revision(c)
         master = c.wait_master()
         cells.wait_for("current metrics", lambda: c.metrics(master)["revision"] > created)
-        with steady.no_election(c):
+        with c.no_election():
             began, first, before = time.monotonic(), revision(c), c.metrics(master)
             cells.wait_for("readings of the claim clock",
                            lambda: c.metrics(master)["revision"] >= first + IDLE_S)
@@ -70,7 +70,7 @@ def expire(c, kind, fault=lambda: None):
     count = c.wait_status("a master", lambda s: s["master"], cases.HANG_S)["claims"]
     assert count == CLAIMS or time.monotonic() > deadline - LIFE_S * (1 - CLOCK_RATE), \
         cases.violated(f"only {count} claims are left before their deadline")
-    with steady.no_election(c):
+    with c.no_election():
         cells.wait_for("all claims to expire", lambda: c.status().get("claims") == 0, 300)
         if kind == "ephemeral":
             cells.wait_for("their nodes to disappear",

@@ -108,7 +108,7 @@ def timeouts():
                   for releases in (False, True)]
         plain, control = (sum(worker.result() for worker in group) for group in groups)
     print(f"{plain} holds in {SECONDS} s, and {control} with a DELETE after each timeout")
-    assert plain >= (0.8 if cases.RELEASE else 0.5) * control
+    cases.assert_timely(plain >= (0.8 if cases.RELEASE else 0.5) * control, (plain, control))
 
 
 @case

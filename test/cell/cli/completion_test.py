@@ -67,7 +67,7 @@ class Shell:
         while not re.search(pattern, self.seen):
             left = end - time.monotonic()
             if left <= 0 or not select.select([self.terminal], [], [], left)[0]:
-                raise AssertionError(f"not within {seconds} s: {pattern!r} in {self.seen!r}")
+                raise cases.Late(f"not within {seconds} s: {pattern!r} in {self.seen!r}")
             text = os.read(self.terminal, 65536).decode(errors="replace")
             self.seen += re.sub(r"\x1b\[[0-9;?]*[A-Za-z]|\x07", "", text)
         self.seen = self.seen[re.search(pattern, self.seen).end():]

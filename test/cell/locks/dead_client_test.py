@@ -80,8 +80,9 @@ def die(c, lease_s, lock_delay_s, failovers=0, every_s=0.0):
           f"{gone - died:.1f} s after the death (its own lease: {death.lease_end - died:.1f} s, "
           f"bound: {dead_client.latest_end(died, death.lease, seen) - died:.1f} s), lock granted "
           f"{got - gone:.1f} s later", flush=True)
-    complaints = dead_client.judge(death, may_be_late=not cases.RELEASE)
+    complaints = dead_client.judge(death, may_be_late=True)
     assert not complaints, complaints
+    cases.assert_timely(not cases.RELEASE or not dead_client.judge(death), dead_client.judge(death))
     return death
 
 

@@ -89,7 +89,7 @@ class Prometheus:
         try:
             cells.wait_for(f"the alarms {wanted}", lambda: self.alarms() == set(wanted), 40, 0.5)
         except AssertionError as e:
-            raise AssertionError(f"{e}; there are {self.alarms()}") from e
+            raise type(e)(f"{e}; there are {self.alarms()}") from e
 
 
 def page(c, replica, what, told):

@@ -7,7 +7,6 @@ from lib import cell as cells
 from lib.bystander import Bystander
 from lib.cases import case, long_case
 from lib.gray import MBIT, GrayCell
-from lib.steady import unless_stalled
 from writer import Writer
 
 # For so many of the bystander's locks, a successor must stay in office.
@@ -16,19 +15,16 @@ STEADY_LOCKS = 30 if cases.LONG else 3
 cases.side_by_side(3)
 
 
-def serves_steadily(c, bystander, expect):
-    """`expect` must have watched the handover too: a rival that a stall makes stand in that
-    election causes another election two seconds later."""
-    epoch = c.epoch()
-    for _ in range(STEADY_LOCKS):
-        bystander.check()
-    expect(c.epoch() == epoch, "there was an election")
+def serves_steadily(c, bystander):
+    with c.no_election():
+        for _ in range(STEADY_LOCKS):
+            bystander.check()
 
 
 @case
 def cannot_commit():
     """a master whose large packets are lost is replaced, although its heartbeats arrive"""
-    with GrayCell(3) as c, unless_stalled() as expect:
+    with GrayCell(3) as c:
         c.set_links(delay_s=0.015)
         bystander, writer = Bystander(c), Writer(c, 1, 20_000)
         for _ in range(5):  # Meanwhile the replicas measure their distance.
@@ -41,7 +37,7 @@ def cannot_commit():
         c.wait_master(other_than=old)
         took = time.monotonic() - began
         writer.run()
-        serves_steadily(c, bystander, expect)
+        serves_steadily(c, bystander)
         assert c.wait_master() != old
         print(f"a master that cannot commit was replaced after {took:.2f} s")
         cases.within(5, took, "replacing the master")
@@ -50,7 +46,7 @@ def cannot_commit():
 @case
 def too_distant():
     """a master that is too distant for its lease hands over to a nearer quorum"""
-    with GrayCell(3) as c, unless_stalled() as expect:
+    with GrayCell(3) as c:
         bystander, old = Bystander(c), c.wait_master()
         for step in range(1, 11):  # A sudden delay would simply end the master's lease.
             c.set_links(of=old, delay_s=0.012 * step)
@@ -60,7 +56,7 @@ def too_distant():
         took = time.monotonic() - began
         bystander.wait_progress()
         began = time.monotonic()
-        serves_steadily(c, bystander, expect)
+        serves_steadily(c, bystander)
         assert c.wait_master() != old
         print(f"a distant master was replaced after {took:.2f} s")
         cases.within(0.25, bystander.longest_wait(began), "a call at the nearer master")
@@ -108,11 +104,9 @@ def loses_sender(silently):
         bystander.check()
         print(f"another sender was asked after {idle:.2f} s; the bystander waited up to "
               f"{bystander.longest_wait(began):.2f} s")
-        # Only the time shows whether it waited for the transfer's timeout of 5 s. Outside the
-        # nightly mode, a busy machine gets further attempts.
         cases.within(2.5, idle, "asking another sender")
-        if idle > 3.5:
-            raise cases.Late(f"the follower waited {idle:.2f} s for a dead sender")
+        # Only the time shows whether it waited for the transfer's timeout of 5 s.
+        cases.assert_timely(idle <= 3.5, f"the follower waited {idle:.2f} s for a dead sender")
 
 
 @case

@@ -13,7 +13,6 @@ from lib.bystander import Bystander
 from lib.cases import case, long_case
 from lib.cell import CHUBBY, wait_for
 from lib.gray import GrayCell
-from lib.steady import no_election
 from writer import Writer
 
 ROUNDS = cases.option("rounds", 10 if cases.LONG else 1)
@@ -90,7 +89,7 @@ def replace_busy_master(remove):
 def stays(sync_s):
     with GrayCell(REPLICAS, peer_links=False) as c:
         bystander = bystander_of(c, sync_s)
-        with no_election(c):
+        with c.no_election():
             c.set_sync_time(sync_s)
             until = time.monotonic() + SECONDS
             while time.monotonic() < until:

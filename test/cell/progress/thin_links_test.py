@@ -9,7 +9,6 @@ from lib import cell as cells
 from lib.bystander import Bystander
 from lib.cases import case, long_case
 from lib.gray import MBIT, GrayCell
-from lib.steady import no_election
 from writer import Writer
 
 MEGABYTES = cases.option("megabytes", 20 if cases.LONG else 6)
@@ -39,7 +38,7 @@ def survives_burst(replicas, mbit, files, wait_s):
     with GrayCell(replicas) as c:
         c.set_links(rate=mbit * MBIT, delay_s=0.001)
         bystander, writer = Bystander(c), Writer(c, files, 250_000, at_once=files)
-        with no_election(c):
+        with c.no_election():
             before = {i: c.received(i) for i in c.others(c.wait_master())}
             # The bystander's next request is to find the whole burst ahead of it.
             bystander.wait_progress()
@@ -87,7 +86,7 @@ def catches_up(delay_s):
         bystander = Bystander(c)
         c.set_links(of=late, rate=10 * MBIT, delay_s=delay_s)
         least_s = writer.payload / (10 * MBIT)
-        with no_election(c):
+        with c.no_election():
             before, began = c.received(late), time.monotonic()
             c.start(late)
             wait_caught_up(c, cases.HANG_S + 3 * least_s)

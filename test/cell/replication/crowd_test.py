@@ -8,7 +8,6 @@ import subprocess
 from lib import cases
 from lib import cell as cells
 from lib.cases import case
-from lib.steady import unless_stalled
 
 SESSIONS = 1000
 PROCESSES = 2
@@ -49,7 +48,7 @@ def sessions(c):
 
 def master_lost(c, *options):
     """How many requests the replicas heard that were not master, while all clients came back."""
-    with Crowd(c, *options), unless_stalled() as expect:
+    with Crowd(c, *options):
         c.hold_restarts()
         before, old = sessions(c), c.wait_master()
         assert len(before) == SESSIONS, len(before)
@@ -62,7 +61,8 @@ def master_lost(c, *options):
             m["is_master"] and m["held_calls"] >= SESSIONS for m in map(c.metrics, left)), 100)
         assert sessions(c) == before, "sessions were lost"
         now = {i: c.metrics(i) for i in left}
-        expect(now[master]["elections_total"] == counted[master]["elections_total"] + 1, now)
+        elections = now[master]["elections_total"] - counted[master]["elections_total"]
+        cases.assert_timely(elections == 1, now)
         asked = sum(now[i]["requests_total"] - counted[i]["requests_total"]
                     for i in left if i != master)
         c.allow_restarts()

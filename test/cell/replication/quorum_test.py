@@ -74,7 +74,7 @@ def wait_reports(c: GrayCell, master: int, tolerates: int, words: str) -> None:
     try:
         cells.wait_for("all reports to agree", agree, interval=0.3)
     except AssertionError as e:
-        raise AssertionError(f"{e}: {said}") from None
+        raise type(e)(f"{e}: {said}") from None
 
 
 def check_fault(name: str) -> None:

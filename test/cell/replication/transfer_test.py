@@ -9,7 +9,6 @@ import statistics
 from lib import cases
 from lib import cell as cells
 from lib.cases import case
-from lib.steady import unless_stalled
 
 MOVES = cases.option("moves", 3, nightly=20)
 JOB = "/ls/local/job"
@@ -30,7 +29,7 @@ def longest_pause(writers):
 @case
 def under_load():
     """the master moves to the named replica each time, no lock is lost, and writes hardly wait"""
-    with cells.Cell(5, lease_ms=cells.DEFAULTS) as c, unless_stalled() as expect:
+    with cells.Cell(5, lease_ms=cells.DEFAULTS) as c:
         holder = c.hold_lock(JOB)
         held = c.locks(JOB)[0]["holders"]
         writers = [c.worker(i, 600, "own") for i in range(3)]
@@ -44,9 +43,9 @@ def under_load():
             target = previous if move % 3 == 1 else master % 5 + 1
             longest_pause(writers)
             moved = handover(c, "to", str(target))
-            expect(moved == {"master": target, "previous": master}, moved)
+            cases.assert_timely(moved == {"master": target, "previous": master}, moved)
             pauses.append(longest_pause(writers))
-            expect(c.master() == target, f"replica {target} did not stay master")
+            cases.assert_timely(c.master() == target, f"replica {target} did not stay master")
             previous, master = master, target
         for w in writers + lockers:
             w.terminate()

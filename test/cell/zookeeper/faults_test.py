@@ -308,7 +308,8 @@ def faults():
         shown = {check: found[:5] for check, found in complaints.items()}
         assert all(check == "late_ends" or text.startswith("a request has failed")
                    for check, found in complaints.items() for text in found), cases.violated(shown)
-        assert not complaints, shown
+        assert set(complaints) <= {"late_ends"}, shown
+        cases.assert_timely(not complaints, shown)
 
 
 # Its times are in seconds. A line that begins with + or - is added or removed to make it wrong.
