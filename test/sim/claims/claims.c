@@ -126,6 +126,8 @@ void sim_claims_probe(struct world *w)
 	if (w->claims == NULL)
 		return;
 	claims_check_progress(w);
+	if (w->scenario != NULL && !w->calm)
+		return; /* The script makes the calls. */
 	if (!w->calm && rng_chance(&w->claims->rng, COPY_PPM))
 		copy_deliver(w);
 	for (uint32_t i = 0; i < CLAIM_JOBS; i++)

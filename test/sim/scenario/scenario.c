@@ -167,7 +167,7 @@ static void perform(struct sim_scenario *s, struct words *t)
 
 /* Reads a setting of the world, before it begins: "seeds 1..20", "replicas 3", "spares 2",
  * "disks lie", "disks distrusted", "masterless 2s", "changes 2", "rest 1ms", "distance 80ms",
- * "lease 2s". */
+ * "lease 2s", "claims". */
 static bool setting(struct sim_scenario *s, struct words *t)
 {
 	unsigned long long first, last;
@@ -215,6 +215,10 @@ static bool setting(struct sim_scenario *s, struct words *t)
 	}
 	if (words_next_is(t, "disks") && words_next_is(t, "lie")) {
 		s->profile.rollback_mean_ns = 1;
+		return true;
+	}
+	if (words_next_is(t, "claims")) {
+		s->profile.claims = true;
 		return true;
 	}
 	if (words_next_is(t, "distrusted")) {

@@ -101,7 +101,8 @@ struct sim_scenario {
 	uint32_t rule_count;
 	struct scenario_held held[SCENARIO_HELD_MAX];
 	uint32_t held_count;
-	uint32_t deaf; /* bits of apps */
+	uint32_t deaf;   /* bits of apps */
+	uint32_t ticked; /* bits of paused hosts whose timers have fired */
 	struct {
 		char name[16];
 		uint32_t host;

@@ -1,12 +1,16 @@
 /* Commands of a scenario about its applications: what they do, and what is done to them. */
+#include "apps/locker.h"
 #include "apps/watcher.h"
+#include "claims/claims.h"
 #include "scenario/scenario.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define LEASE_NS (2 * NS_PER_S)
 #define GRACE_NS (8 * NS_PER_S)
 #define CLOSE_PATIENCE_NS NS_PER_S
+#define CLAIM_NS (10 * NS_PER_S) /* both the longest wait and the time to live */
 
 /* ---- calls ---------------------------------------------------------------------------------- */
 
@@ -105,6 +109,38 @@ static bool take(struct sim_scenario *s, struct sim_app *a, struct words *t)
 		sim_scenario_fail(s, "a%u has too many calls under way", a->index);
 	else
 		send(s, a, op, within_ns);
+	return true;
+}
+
+/* Handles "a1 claim l0". The app's job releases the claim after the end of the script. */
+static bool claim(struct sim_scenario *s, struct sim_app *a, struct words *t)
+{
+	struct world *w = s->world;
+	const uint32_t job = a->index % CLAIM_JOBS;
+	struct request r = {.kind = MESSAGE_CLAIM};
+	struct session_request asked = {.request = &r, .deadline_ns = TIME_NEVER};
+	struct claim_job *j;
+	uint32_t node;
+
+	if (w->claims == NULL || w->claims->jobs[job].app != NULL || !words_node(t, &node))
+		return false;
+	asked.context = j = &w->claims->jobs[job];
+	*j = (struct claim_job){.name = {.job = job, .run = 1, .id = "1"},
+				.step = MESSAGE_CLAIM,
+				.app = a,
+				.app_life = a->life,
+				.sent_ns = w->now_ns,
+				.life_ns = CLAIM_NS,
+				.wait_ns = CLAIM_NS};
+	snprintf(j->name.path, sizeof(j->name.path), LOCKER_CELL "/%s", t->word[t->at - 1]);
+	r.claim = (struct wire_claim){.path = bytes_of_text(j->name.path),
+				      .id = bytes_of_text(j->name.id),
+				      .realm = claim_realm(job),
+				      .mode = WIRE_LOCK_EXCLUSIVE,
+				      .life_ns = CLAIM_NS,
+				      .wait_ns = CLAIM_NS};
+	j->call = session_call(a->session, sim_app_now(w, a), &asked);
+	sim_app_carry_out(w, a);
 	return true;
 }
 
@@ -224,6 +260,8 @@ static bool call_command(struct sim_scenario *s, struct sim_app *a, struct words
 		return acquire(s, a, t);
 	if (words_next_is(t, "take"))
 		return take(s, a, t);
+	if (words_next_is(t, "claim"))
+		return claim(s, a, t);
 	if (words_next_is(t, "write"))
 		return write_to_storage(s, a, t);
 	if (words_next_is(t, "poison"))

@@ -133,8 +133,21 @@ static void stop(struct sim_scenario *s, struct host *h)
 
 static void go_on(struct sim_scenario *s, struct host *h)
 {
-	if (must_be(s, h, HOST_PAUSED))
-		sim_host_resume(h);
+	if (!must_be(s, h, HOST_PAUSED))
+		return;
+	if ((s->ticked >> h->index & 1) != 0)
+		sim_host_outputs(h);
+	s->ticked &= ~(1u << h->index);
+	sim_host_resume(h);
+}
+
+/* Fires the timers of a paused replica, which is paused again before it can send their results. */
+static void tick(struct sim_scenario *s, struct host *h)
+{
+	if (!must_be(s, h, HOST_PAUSED))
+		return;
+	engine_tick(h->engine, sim_host_time(h));
+	s->ticked |= 1u << h->index;
 }
 
 static void resign(struct sim_scenario *s, struct host *h)
@@ -376,6 +389,8 @@ bool sim_scenario_host_command(struct sim_scenario *s, struct words *t)
 		return each(s, t, stop);
 	if (words_next_is(t, "resume"))
 		return each(s, t, go_on);
+	if (words_next_is(t, "tick"))
+		return each(s, t, tick);
 	if (words_next_is(t, "resign"))
 		return each(s, t, resign);
 	if (words_next_is(t, "handover"))
