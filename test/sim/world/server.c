@@ -22,6 +22,8 @@
 /* Questions are held for so long, and answered a little later. */
 #define QUESTION_MAX_NS (SESSION_QUESTION_HOLD_NS + 500 * NS_PER_MS)
 #define STOLEN_EVERY 32 /* one of so many requests is repeated by another client */
+/* Lock-delays for which nobody waits end in groups of half this size (locks/delays.c). */
+#define DELAY_ENDS_MAX 256
 
 /* A call that the master still has to answer. */
 struct server_call {
@@ -156,8 +158,28 @@ static void send_pushes(struct host *h, const struct engine_output *out, bool ea
 			send_envelope(h, out->pushes[i].stream.n, 0, &out->pushes[i].reply);
 }
 
+static void delay_ends_check(struct host *h, const struct engine_output *out)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < out->proposal_count; i++) {
+		const struct entry *e = &out->proposals[i];
+		const struct node *n;
+
+		if (e->kind != ENTRY_LOCK_DELAY_END)
+			continue;
+		n = cell_node(h->cell, e->lock_delay_end.instance);
+		count += n != NULL && !n->ephemeral && n->lock != NULL &&
+			 n->lock->waiter_count == 0;
+	}
+	if (count > DELAY_ENDS_MAX)
+		sim_fail(h->world, "r%u ends %u lock-delays at once, though nobody waits for them",
+			 h->id.n, count);
+}
+
 void sim_server_carry_out(struct host *h, const struct engine_output *out)
 {
+	delay_ends_check(h, out);
 	sim_waits_output(h, &h->server->waits, out);
 	send_pushes(h, out, true);
 	for (uint32_t i = 0; i < out->answer_count; i++)
