@@ -87,31 +87,15 @@ endforeach
 test('sim-claims-skips', sim_exe, suite: 'sim', timeout: 240,
   args: ['--profile', 'claims', '--seed', '2233', '--until', '300s', '--replicas', '3',
     '--spares', '0', '--clients', '2', '--distance', '300'])
-foreach mutant : sanitized ? [] : [600, 601, 602, 603, 604, 605, 606, 607, 608, 609, 610, 611, 612,
-    621, 622, 623, 624, 625, 687]
-  test('sim-claims-bites-@0@'.format(mutant), sim_mutants_exe, suite: ['sim', 'slow'], timeout: 300,
-    args: ['--profile', 'claims', '--seeds', '1..400', '--until', '300s', '--replicas', '3',
-      '--spares', '0', '--clients', '2', '--mutant', mutant.to_string()])
-endforeach
 
 lines = ['--profile', 'lines', '--replicas', '3', '--spares', '0', '--clients', '10']
 test('sim-lines', sim_exe, args: lines + ['--seeds', sanitized ? '1..2' : '1..6'], suite: 'sim',
   timeout: 120)
 test('sim-lines-long', sim_exe, args: lines + ['--seeds', '1..300'], suite: ['sim', soak],
   timeout: 3000)
-foreach mutant : sanitized ? [] : ['670', '671', '672', '673', '674', '675']
-  test('sim-lines-bites-' + mutant, sim_mutants_exe, suite: ['sim', 'slow'], timeout: 300,
-    args: lines + ['--seeds', '1..100', '--mutant', mutant])
-endforeach
 
 test('sim-restore', sim_exe, suite: 'sim', timeout: 120,
   args: ['--profile', 'restore', '--seeds', sanitized ? '1..2' : '1..8'])
-foreach profile, mutants : {'bare': ['680', '681', '682'], 'restore': ['683', '684', '685', '686']}
-  foreach mutant : sanitized ? [] : mutants
-    test('sim-' + profile + '-bites-' + mutant, sim_mutants_exe, suite: ['sim', 'slow'],
-      timeout: 120, args: ['--profile', profile, '--seeds', '1..100', '--mutant', mutant])
-  endforeach
-endforeach
 
 # Gray faults last long, so these runs do too. At night they add up to more than 500 hours.
 gray = ['--profile', 'gray', '--until', '300s']
@@ -122,10 +106,6 @@ test('sim-gray-chaos', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '
 foreach replicas, seeds : {'3': '1..2800', '5': '1..1500'}
   test('sim-gray-long-' + replicas, sim_exe, suite: ['sim', soak], timeout: 3000,
     args: gray + ['--seeds', seeds, '--replicas', replicas, '--clients', '2'])
-endforeach
-foreach mutant : sanitized ? [] : ['430', '431', '432', '433', '434', '435', '436', '437']
-  test('sim-gray-bites-' + mutant, sim_mutants_exe, suite: ['sim', 'slow', 'nightly'], timeout: 300,
-    args: gray + ['--seeds', '1..400', '--replicas', '3', '--clients', '2', '--mutant', mutant])
 endforeach
 
 foreach profile, seeds : {'fleet': '1..2', 'fleet-restart': '1..1', 'fleet-outage': '1..1', 'starved': '1..8'}
@@ -138,11 +118,9 @@ endforeach
 test('sim-capacity', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..6', '--profile', 'capacity'],
   suite: ['sim', 'slow'], timeout: 240)
 
-# Checks that scripts give the recorded story, and that the bugs that they are about are noticed.
+# Checks that scripts give the recorded story.
 scenarios = find_program('scenarios/run')
 test('sim-scenarios', scenarios, args: [sim_exe], suite: ['sim', 'slow'], timeout: 120)
-test('sim-scenarios-bite', scenarios, args: [sim_exe, '--mutants', sim_mutants_exe],
-  suite: ['sim', 'slow'], timeout: 300)
 
 # Two members are replaced at once. The faults must leave a majority of those that stay.
 test('sim-two-replacements', sim_exe, suite: 'sim', timeout: 120,
@@ -173,8 +151,13 @@ test('sim-rollback', sim_exe, suite: ['sim', 'slow'], timeout: 240,
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
   suite: ['sim', 'slow'], timeout: 240)
-# Checks that planted bugs are caught.
-test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe, '--quick'],
-  suite: ['sim', soak], timeout: 3000)
+# Checks that planted bugs are detected: all of them in the release gate, and the cheaper ones in CI.
+# The timeouts leave room to search for detections that a change has moved to other seeds.
+if not sanitized
+  test('sim-mutants-some', find_program('mutants'), suite: ['sim', 'slow'], timeout: 900,
+    args: [sim_mutants_exe, 'scenarios', 'bare', 'claims', 'lines', 'restore'])
+  test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe],
+    suite: ['sim', 'slow', 'nightly'], timeout: 3000, priority: 1)
+endif
 
 subdir('init')
