@@ -74,13 +74,10 @@ static bool acquire(struct sim_scenario *s, struct sim_app *a, struct words *t)
 			r.acquire.mode = WIRE_LOCK_SHARED;
 		else if (words_next_is(t, "try"))
 			r.acquire.try_only = true;
-		else if (words_next_is(t, "delay") && words_time(t, &r.acquire.lock_delay_ns))
-			continue;
-		else if (words_next_is(t, "within") && words_time(t, &within_ns))
-			continue;
-		else if (words_next_is(t, "queue") && words_time(t, &r.acquire.wait_ns))
-			continue;
-		else if (!words_next_is(t, "exclusive"))
+		else if (!(words_next_is(t, "delay") && words_time(t, &r.acquire.lock_delay_ns)) &&
+			 !(words_next_is(t, "within") && words_time(t, &within_ns)) &&
+			 !(words_next_is(t, "queue") && words_time(t, &r.acquire.wait_ns)) &&
+			 !words_next_is(t, "exclusive"))
 			return false;
 	}
 	op = ask(s, a, node, VERB_ACQUIRE);
