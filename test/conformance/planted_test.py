@@ -53,7 +53,8 @@ def assert_found(client, finder, file, old, new):
     if skipped := re.search(r"# SKIP (.*)", r.stdout):
         raise cases.Skipped(skipped[1])
     # A client that does not build, or does not start, proves nothing.
-    failure = re.search(rf"(?s), in {finder}\n.*# ((AssertionError|scene.Unsafe|lib.cases.Late)[^\n]*)", r.stdout)
+    kinds = "AssertionError|scene.Unsafe|lib.cases.Late"
+    failure = re.search(rf"(?s), in {finder}\n.*# (({kinds})[^\n]*)", r.stdout)
     assert r.returncode == 1 and failure and "- ready" not in failure[1], r.stdout + r.stderr
     print(failure[1])
 
