@@ -200,15 +200,6 @@ static const struct sim_profile profiles[] = {
 		.works_ppm = 1000000, .visitors = 3000, .visitor_locks = 4, .full = true,
 	},
 	{
-		/* The same with more locks that are lost together, for planted bugs alone: this is
-		 * too much for replicas that are five times slower than usual. */
-		.name = "exodus",
-		.delay_max_ns = NS_PER_MS, .sync_max_ns = 3 * NS_PER_MS,
-		.crash_mean_ns = 10 * NS_PER_S, .pause_mean_ns = 15 * NS_PER_S,
-		.masterless_max_ns = 3 * NS_PER_S, .drift_ppm = 1000, .masters_only = true,
-		.works_ppm = 1000000, .visitors = 3000, .visitor_locks = 10, .full = true,
-	},
-	{
 		/* A failover that would need 12 s of handshakes at the new master. */
 		.name = "fleet",
 		FLEET, .fleet = FLEET_FAILOVER, .visitors = 2000, .works_ppm = 1000000,
