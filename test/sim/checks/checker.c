@@ -496,12 +496,16 @@ static bool awaits_state(const struct world *w)
 	return trimmed > least;
 }
 
-/* Returns whether messages from the time of the faults may still keep off an election. Each late
- * heartbeat of a master that is gone makes a replica wait for another lease. That matters only if
- * the election needs every replica that is left. */
-static bool messages_are_late(const struct world *w)
+void sim_check_late_lease(const struct host *from, struct host *to, const struct paxos_message *m)
 {
-	return w->options->profile->slow_max_ns > MASTER_WITHIN_NS && !sim_members_can_spare_one(w);
+	struct world *w = to->world;
+	const int64_t until_ns = sim_host_now(to) + time_later(m->lease_ns, m->wanted_ns);
+
+	if ((m->kind != PAXOS_HEARTBEAT && m->kind != PAXOS_ACCEPT) ||
+	    ballot_less(m->ballot, paxos_durable(to->paxos)->promised) ||
+	    (from->state != HOST_DOWN && paxos_role(from->paxos) == PAXOS_MASTER))
+		return;
+	w->late_lease_ns = time_later(w->late_lease_ns, sim_clock_true(&to->clock, until_ns));
 }
 
 /* Returns whether a master was just elected, perhaps only for the next one of several changes. */
@@ -523,15 +527,17 @@ void sim_check_promotion(struct host *master, const char *note)
 
 void sim_check_settled(struct world *w)
 {
-	int64_t again_ns = w->now_ns + sim_stretched(w, MASTER_WITHIN_NS);
+	/* No election can be expected while a late message binds a replica to a former master. */
+	int64_t again_ns = w->late_lease_ns + sim_stretched(w, NS_PER_S);
 
 	/* A master is elected again after a change of members, and above the promise of a replica
 	 * that refuses it, which takes some milliseconds. A busy one may hear a moment late that
 	 * its lease goes on. */
 	if (sim_serving(w) != NULL || w->now_ns - w->served_ns <= sim_stretched(w, NS_PER_S))
 		return;
-	if ((awaits_state(w) || messages_are_late(w) || members_are_changing(w)) &&
-	    again_ns < w->options->until_ns)
+	if (awaits_state(w) || members_are_changing(w))
+		again_ns = w->now_ns + sim_stretched(w, MASTER_WITHIN_NS);
+	if (again_ns > w->now_ns && again_ns < w->options->until_ns)
 		sim_push(w, &(struct sim_event){.at_ns = again_ns, .kind = EVENT_SETTLED});
 	else
 		sim_fail(w, "liveness: no master %d s after the faults stopped",
