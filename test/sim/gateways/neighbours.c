@@ -91,12 +91,15 @@ static void bulk_read(struct world *w, struct zk_client *c)
 	zk_client_send(w, c, &r, &frame);
 }
 
-/* Pings overtake delayed requests, so a client may stay connected without being served. */
+/* Pings overtake delayed requests, so a client may stay connected without being served. A gateway
+ * that counts every read as large sends one read at a time, for all of its clients in turn. There,
+ * the time that a request spends behind earlier reads of its own client does not count. */
 static void progress_check(struct world *w, const struct zk_client *c)
 {
+	const int64_t since_ns = time_later(c->queued_read_ns, w->gateways->masterless_ns);
+
 	if (c->pending_count > 0 &&
-	    w->now_ns >
-		    time_later(c->pending[0].sent_ns, w->gateways->masterless_ns) + c->timeout_ns)
+	    w->now_ns > time_later(c->pending[0].sent_ns, since_ns) + c->timeout_ns)
 		sim_fail(w, "the bystander z%u waits for an answer longer than its timeout",
 			 c->index);
 }
