@@ -62,6 +62,9 @@ void sim_cache_limits_draw(struct world *w)
 	limits->invalidations = (uint32_t)small_or_usual(w, 1, 2);
 	limits->woken = (uint32_t)small_or_usual(w, 1, 2);
 	limits->waiting = w->options->profile->bystander ? 0 : (uint32_t)small_or_usual(w, 1, 6);
+	/* No call of a visitor may be refused, and thousands of them create their locks at once. */
+	if (w->options->profile->visitors > 0)
+		limits->waiting = 0;
 }
 
 void sim_cacher_later(struct world *w, struct sim_app *a, uint64_t act, int64_t wait_ns)
