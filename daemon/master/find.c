@@ -265,7 +265,14 @@ void find_master_early(struct master *m, struct inbound *in)
 
 bool find_master_queue(struct master *m, struct inbound *in)
 {
+	const struct lease *l;
+
 	if (!m->waiting_left || in->r->kind != MESSAGE_KEEP_ALIVE)
+		return false;
+	/* A queued KeepAlive is answered without being held, and the client then sends the next.
+	 * If that one were queued too, a large fleet would keep the queue full forever. */
+	l = lease_find(m, in->r->session);
+	if (l != NULL && l->got_all_pushes && l->stream.n == in->stream.n)
 		return false;
 	if (caller_named(m, in) && cell_matches(m, in))
 		wait_for_master(m, in, MASTER_EARLY_HOLD_NS);

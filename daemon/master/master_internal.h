@@ -228,7 +228,8 @@ void find_master_request(struct master *m, struct inbound *in);
 /* Handles any other request that comes while this replica does not serve. */
 void find_master_early(struct master *m, struct inbound *in);
 /* Queues a KeepAlive behind others that still wait from before the mastership, since one of the
- * same session may be among them. */
+ * same session may be among them. A session that this master has answered on the same stream does
+ * not queue. */
 bool find_master_queue(struct master *m, struct inbound *in);
 void find_master_answer_waiting(struct master *m, const struct moment *at);
 void find_master_timeout(struct master *m, const struct moment *at);

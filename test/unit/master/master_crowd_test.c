@@ -158,6 +158,49 @@ static void the_newer_stream_counts(void **state)
 	world_free(&w);
 }
 
+/* Clients follow each answer with the next KeepAlive. That one is held until the renewal is due,
+ * even while others still wait from before the mastership. */
+static void early_keepalives_are_answered_once(void **state)
+{
+	enum { SESSIONS = 3 * MASTER_BATCH };
+	struct session_id s[SESSIONS];
+	struct call_id calls[SESSIONS];
+	uint32_t answered = 0;
+
+	(void)state;
+	world_new(&w);
+	world_begin(&w);
+	for (uint32_t i = 0; i < SESSIONS; i++) {
+		s[i] = world_session(&w, 0);
+		w.answer_count = 0;
+	}
+	master_end(w.master, &w.at);
+	world_take(&w);
+	master_set_leader(w.master, &w.at, (struct replica_id){1});
+	for (uint32_t i = 0; i < SESSIONS; i++)
+		calls[i] = world_keep_alive(&w, 100 + i, s[i]);
+	world_begin(&w);
+	for (int ms = 0; ms < 10; ms++) {
+		bool is_answered[SESSIONS];
+
+		for (uint32_t i = 0; i < SESSIONS; i++) {
+			is_answered[i] = world_answer(&w, calls[i]) != NULL;
+			if (is_answered[i])
+				assert_int_equal(world_answer(&w, calls[i])->reply.error, ERROR_OK);
+			answered += is_answered[i];
+		}
+		w.answer_count = 0;
+		for (uint32_t i = 0; i < SESSIONS; i++) {
+			if (is_answered[i])
+				calls[i] = world_keep_alive(&w, 100 + i, s[i]);
+		}
+		assert_in_range(answered, 0, SESSIONS);
+		world_pass(&w, NS_PER_MS);
+	}
+	assert_int_equal(answered, SESSIONS);
+	world_free(&w);
+}
+
 /* Sessions that are all due together get their renewals in small groups, by connection. */
 static void renewals_are_spread(void **state)
 {
@@ -197,6 +240,7 @@ int main(void)
 		cmocka_unit_test(asked_at_the_last_moment),
 		cmocka_unit_test(one_dies_after_the_other),
 		cmocka_unit_test(the_newer_stream_counts),
+		cmocka_unit_test(early_keepalives_are_answered_once),
 		cmocka_unit_test(renewals_are_spread),
 	};
 
