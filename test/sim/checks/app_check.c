@@ -13,6 +13,7 @@
 #define IDLE_NS (50 * NS_PER_S)
 /* How long an answer of a slow host may take that serves thousands. */
 #define AMONG_THOUSANDS_NS (3 * NS_PER_S)
+#define RESTORED_GRANTS_WITHIN_NS (30 * NS_PER_S)
 
 /* ---- beliefs -------------------------------------------------------------------------------- */
 
@@ -352,6 +353,10 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 			 (unsigned long long)counters.pending);
 	sim_history_judge(w);
 	if (w->scenario != NULL)
+		return;
+	/* The wait of a restored cell runs only while a master serves. Among crashes, it may leave
+	 * too little time for any app to ask. */
+	if (w->options->origin != NULL && w->granting_ns < RESTORED_GRANTS_WITHIN_NS)
 		return;
 	if (w->apps->answered == 0 || w->apps->granted == 0)
 		sim_fail(w, "liveness: no app was ever granted a lock");

@@ -21,6 +21,7 @@
 /* The faults stop this long before the end. */
 #define CALM_BEFORE_END_NS (15 * NS_PER_S)
 #define SETTLE_NS (5 * NS_PER_S)
+#define PROBE_MAX_NS (100 * NS_PER_MS)
 #define SMALL_LIMIT_PPM 150000 /* share of the seeds in which one limit of the master is small */
 #define SHORT_LOGS_PPM 250000  /* share of the seeds with a small keep-slots */
 #define OUTCOMES_BYTES (128u << 10) /* the least, so that the ring of a long run is full */
@@ -103,6 +104,8 @@ static void probe(struct world *w)
 		if (!sim_host_serves(&w->hosts[i]))
 			continue;
 		sim_check_read(&w->hosts[i], sim_checker_acked_revision(w->checker));
+		if (!cell_restore_wait_bars(w->hosts[i].cell, NULL))
+			w->granting_ns += PROBE_MAX_NS / 2;
 		w->served_ns = w->now_ns;
 		if (w->now_ns - w->hosts[i].started_ns < YOUNG_NS)
 			w->young_ns = w->now_ns;
@@ -123,7 +126,7 @@ static void probe(struct world *w)
 		sim_fail(w, "liveness: no master for longer than %d ms",
 			 (int)(bound_ns / NS_PER_MS));
 	sim_push(w, &(struct sim_event){.at_ns = w->now_ns +
-						 rng_between(&w->host_rng, 1, 100 * NS_PER_MS),
+						 rng_between(&w->host_rng, 1, PROBE_MAX_NS),
 					.kind = EVENT_PROBE});
 }
 
