@@ -46,6 +46,9 @@ void sim_watch_limits_draw(struct world *w)
 	w->watch_limits.events_at_once = small_or_usual(w, 3);
 	w->watch_limits.events_sent = small_or_usual(w, 4);
 	w->watch_limits.batch = small_or_usual(w, 2);
+	/* A backlog of the visitors' changes would become a thousand messages in one step. */
+	if (w->options->profile->visitors > 0)
+		w->watch_limits.events_at_once = 0;
 }
 
 const char *sim_watcher_path(const char *text)
