@@ -138,7 +138,7 @@ def parts_and_shards():
     """each test is in exactly one shard, and a part is a name, a suite or a phase"""
     shards = [selected("soak", shard=f"{k}/8") for k in range(1, 9)]
     assert all(shards) and sorted(sum(shards, [])) == sorted(selected("soak"))
-    assert selected("all", "tidy") == [("build", "tidy")]
+    assert selected("all", "selec") == [("build", "selection")]
     assert ("build", "sim-chaos") in selected("all", "slow")
     assert {build for build, _ in selected("all", "tsan")} == {"build-tsan"}
 
