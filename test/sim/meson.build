@@ -72,16 +72,10 @@ test('sim-early-candidate', sim_exe, suite: 'sim', timeout: 240,
 
 test('sim-deaths', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'deaths'],
   suite: ['sim', 'slow'], timeout: 240)
-test('sim-deaths-long', sim_exe, args: ['--seeds', '1..2000', '--profile', 'deaths'],
-  suite: ['sim', soak], timeout: 3000)
 
-# At night, each profile of claims runs for more than 150 simulated hours.
 foreach profile : ['claims', 'claims-chaos']
   test('sim-' + profile, sim_exe, suite: 'sim', timeout: 240,
     args: ['--profile', profile, '--seeds', sanitized ? '1..2' : '1..10'])
-  test('sim-' + profile + '-long', sim_exe, suite: ['sim', soak], timeout: 3000,
-    args: ['--profile', profile, '--seeds', '1..1500', '--until', '300s', '--replicas', '3',
-      '--spares', '0', '--clients', '4'])
 endforeach
 # In this run, one lock has a steady stream of abandoned claims while other claims are overdue.
 test('sim-claims-skips', sim_exe, suite: 'sim', timeout: 240,
@@ -91,22 +85,16 @@ test('sim-claims-skips', sim_exe, suite: 'sim', timeout: 240,
 lines = ['--profile', 'lines', '--replicas', '3', '--spares', '0', '--clients', '10']
 test('sim-lines', sim_exe, args: lines + ['--seeds', sanitized ? '1..2' : '1..6'], suite: 'sim',
   timeout: 120)
-test('sim-lines-long', sim_exe, args: lines + ['--seeds', '1..300'], suite: ['sim', soak],
-  timeout: 3000)
 
 test('sim-restore', sim_exe, suite: 'sim', timeout: 120,
   args: ['--profile', 'restore', '--seeds', sanitized ? '1..2' : '1..8'])
 
-# Gray faults last long, so these runs do too. At night they add up to more than 500 hours.
+# Gray faults last long, so these runs do too.
 gray = ['--profile', 'gray', '--until', '300s']
 test('sim-gray', sim_exe, args: gray + ['--seeds', sanitized ? '1..2' : '1..8'], suite: ['sim', 'slow'],
   timeout: 300)
 test('sim-gray-chaos', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'gray-chaos'],
   suite: 'sim', timeout: 120)
-foreach replicas, seeds : {'3': '1..2800', '5': '1..1500'}
-  test('sim-gray-long-' + replicas, sim_exe, suite: ['sim', soak], timeout: 3000,
-    args: gray + ['--seeds', seeds, '--replicas', replicas, '--clients', '2'])
-endforeach
 
 foreach profile, seeds : {'fleet': '1..2', 'fleet-restart': '1..1', 'fleet-outage': '1..1', 'starved': '1..8'}
   if not sanitized or profile == 'starved'
@@ -117,6 +105,14 @@ endforeach
 
 test('sim-capacity', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..6', '--profile', 'capacity'],
   suite: ['sim', 'slow'], timeout: 240)
+
+# Every commit gets new seeds.
+if not sanitized
+  test('sim-new-seeds', find_program('soak'), args: sim_exe, suite: ['sim', 'slow', 'nightly'],
+    timeout: 3000, priority: 1)
+  test('sim-new-seeds-long', find_program('soak'), args: [sim_exe, '--rounds', '6'],
+    suite: ['sim', soak], timeout: 14400)
+endif
 
 # Checks that scripts give the recorded story.
 scenarios = find_program('scenarios/run')
