@@ -161,7 +161,6 @@ cell_tests = [
   ['events',           'nightly', 300, 'events'],
   ['example_fences',   'cell',    240, 'examples'],
   ['examples',         'cell',    240, 'examples'],
-  ['exclusion',        'cell',    900, ''],
   ['failover',         'cell',    600, 'worker'],
   ['fence_eviction',   'cell',    400, ''],
   ['fence_locks',      'cell',    120, ''],
@@ -260,6 +259,7 @@ cell_tests = [
   ['wrapper',          'cell',    180, 'told'],
 
   ['crowd',            'alone',   300, 'bench_driver'],
+  ['exclusion',        'alone',   900, ''],
   ['keys',             'alone',   120, 'told'],
   ['quickstart',       'alone',   180, 'examples'],
   ['realtime',         'alone',   120, 'guest'],

@@ -6,6 +6,7 @@ append to one file, so its lines show the order of their work without any clock.
 
 --ways selects holders by name, separated by commas. CI omits those that are costly to build.
 """
+import concurrent.futures
 import contextlib
 import functools
 import json
@@ -110,14 +111,19 @@ class Trial:
 
     def revoke_all(self):
         """Returns until when the tool says that each holder may run."""
-        locks, until = [lock for lock in self.c.locks() if lock["holders"]], {}
-        for name in NAMES:
+        def revoke(name):
             # A recipe also holds shared locks, which only protect its settings.
             own = [lock for lock in locks if f"{lock['path']}/".startswith(f"{path_of(name)}/")]
+            cases.assert_timely(own, f"{name} has lost its lock before the revocation")
             lock, = [x for x in own if x["mode"] == "exclusive"] or own
-            said = json.loads(self.c.chubby("revoke", "--yes", "--json", lock["path"]).stdout)
-            until[name] = time.monotonic() + said["may_run_ms"] / 1000
-        return until
+            r = self.c.chubby("revoke", "--yes", "--json", lock["path"], check=False)
+            cases.assert_timely(r.returncode != 1, f"{name} has lost its lock meanwhile")
+            assert r.returncode == 0, r
+            return time.monotonic() + json.loads(r.stdout)["may_run_ms"] / 1000
+
+        locks = [lock for lock in self.c.locks() if lock["holders"]]
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            return dict(zip(NAMES, pool.map(revoke, NAMES)))
 
     def judge(self):
         self.await_all("the successor to begin", lambda name: "successor" in self.lines(name))
