@@ -3,7 +3,8 @@
  *
  * The last line of standard output is the trace hash for one seed, the totals for many. The exit
  * code is 1 when an invariant was violated, 2 for wrong arguments. With --mutant, a violation is
- * what is wanted: the exit code is 0 as soon as one is found.
+ * what is wanted: the exit code is 0 as soon as one is found. With --expect as well, the run
+ * continues past violations that do not match the pattern, and lists them.
  */
 #include "claims/claims.h"
 #include "gateways/gateways.h"
@@ -11,6 +12,8 @@
 #include "scenario/scenario.h"
 #include "world/restored.h"
 
+#include <ctype.h>
+#include <fnmatch.h>
 #include <getopt.h>
 #include <inttypes.h>
 #include <malloc.h>
@@ -34,6 +37,7 @@
 #define APPS_DEFAULT 20
 #define APPS_FEW 8 /* beside gateways, or with the bystander */
 #define SPARES_DEFAULT 2
+#define LISTED_MAX 1024
 
 struct arguments {
 	struct sim_options options;
@@ -57,9 +61,38 @@ struct tally {
 };
 
 /* Printed when an assertion inside the libraries aborts the process. */
-static char replay_command[256];
+static char replay_command[512];
 static char mutant_text[256];
 static bool mutant_hunted;
+
+static const char *expected; /* the pattern of --expect, or NULL */
+
+/* Lists a violation, unless it differs from an earlier one only in its numbers. */
+static void violation_list(const char *violation)
+{
+	static uint64_t listed[LISTED_MAX];
+	uint64_t hash = 1;
+	uint32_t i = 0;
+
+	for (const char *c = violation; *c != '\0'; c++)
+		if (!isdigit((unsigned char)*c))
+			hash = hash * 31 + (unsigned char)*c;
+	while (i < LISTED_MAX && listed[i] != 0 && listed[i] != hash)
+		i++;
+	if (i == LISTED_MAX || listed[i] == hash)
+		return;
+	listed[i] = hash;
+	printf("continuing past: %s\n", violation);
+	fflush(stdout); /* The run may still crash. */
+}
+
+static bool is_unexpected(const char *violation)
+{
+	if (fnmatch(expected, violation, 0) == 0)
+		return false;
+	violation_list(violation);
+	return true;
+}
 
 static void on_abort(int signal_number)
 {
@@ -82,18 +115,20 @@ static void on_abort(int signal_number)
 static void replay_prepare(const struct arguments *a, uint64_t seed)
 {
 	const struct sim_options *o = &a->options;
-	char mutant[24] = "", distance[32] = "";
+	char mutant[24] = "", distance[32] = "", expect[256] = "";
 
 	if (a->mutant_name != NULL)
 		snprintf(mutant, sizeof(mutant), " --mutant %d", a->mutant);
+	if (expected != NULL)
+		snprintf(expect, sizeof(expect), " --expect \"%s\"", expected);
 	if (o->distance_is_given)
 		snprintf(distance, sizeof(distance), " --distance %d",
 			 (int)(o->distance_ns / NS_PER_MS));
 	snprintf(replay_command, sizeof(replay_command),
 		 "sim --seed %" PRIu64 " --profile %s --until %ds --replicas %u --spares %u "
-		 "--clients %u%s%s",
+		 "--clients %u%s%s%s",
 		 seed, o->profile->name, (int)(o->until_ns / NS_PER_S), o->replicas, o->spares,
-		 o->clients, distance, mutant);
+		 o->clients, distance, mutant, expect);
 }
 
 static void failovers_gather(struct tally *t, const struct world *w)
@@ -260,8 +295,8 @@ static int usage(void)
 	fprintf(stderr,
 		"usage: sim --seed N | --seeds A..B  [--until 60s] [--profile P] [--trace]\n"
 		"           [--replicas N] [--spares N] [--clients N] [--distance MS]\n"
-		"           [--mutant N]\n"
-		"       sim --scenario FILE [--trace] [--mutant N]\n"
+		"           [--mutant N [--expect PATTERN]]\n"
+		"       sim --scenario FILE [--trace] [--mutant N [--expect PATTERN]]\n"
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
 		"          replace rollback spoilt unreached transfer gateways guests\n"
 		"          gray gray-chaos overload neighbours claims claims-chaos deaths lines\n"
@@ -347,6 +382,10 @@ static bool option_parse(struct arguments *a, int option, const char *text)
 			return false;
 		a->mutant_name = mutant_plant(a, n);
 		return *end == '\0' && a->mutant_name != NULL;
+	case 'e':
+		expected = text;
+		o->tolerates = is_unexpected;
+		return true;
 	case 'r':
 		if (!number_parse(text, MEMBERS_MAX, &n, &end) || n < 2)
 			return false;
@@ -386,6 +425,7 @@ static bool arguments_parse(int argc, char **argv, struct arguments *a)
 		{"profile", required_argument, NULL, 'p'},
 		{"until", required_argument, NULL, 'u'},
 		{"mutant", required_argument, NULL, 'm'},
+		{"expect", required_argument, NULL, 'e'},
 		{"trace", no_argument, NULL, 't'},
 		{"replicas", required_argument, NULL, 'r'},
 		{"spares", required_argument, NULL, 'x'},
@@ -399,6 +439,8 @@ static bool arguments_parse(int argc, char **argv, struct arguments *a)
 	while ((option = getopt_long(argc, argv, "", table, NULL)) != -1)
 		if (!option_parse(a, option, optarg))
 			return false;
+	if (expected != NULL && a->mutant_name == NULL)
+		return false;
 	return optind == argc && (a->last > 0) != (a->scenario != NULL);
 }
 

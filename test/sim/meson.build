@@ -148,6 +148,7 @@ test('sim-rollback', sim_exe, suite: ['sim', 'slow'], timeout: 240,
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
   suite: ['sim', 'slow'], timeout: 240)
 # Checks that planted bugs are detected: all of them in the release gate, and the cheaper ones in CI.
+# Selecting by profile or `scenarios` omits the rows with `then`.
 # The timeouts leave room to search for detections that a change has moved to other seeds.
 if not sanitized
   test('sim-mutants-some', find_program('mutants'), suite: ['sim', 'slow'], timeout: 900,

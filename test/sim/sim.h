@@ -143,6 +143,8 @@ struct sim_options {
 	int64_t distance_ns;    /* between any two hosts, in each direction */
 	int64_t lease_ns;       /* 0: as the distance needs */
 	enum sim_mutant mutant;
+	/* Returns whether the run continues past this violation. NULL: the first one ends it. */
+	bool (*tolerates)(const char *violation);
 	bool trace;
 	bool old_cell; /* an older version made the cell, so its state has no format */
 	const struct sim_origin *origin; /* NULL: the cell is a new one (restored.h) */
@@ -548,6 +550,7 @@ struct world {
 	uint32_t wrong_states; /* states that became wrong */
 	/* Lost memories that no running replica could detect; the first ends the run. */
 	uint32_t undetectable;
+	uint32_t tolerated; /* violations that did not end the run */
 	bool failed;
 	char failure[512];
 };
@@ -573,7 +576,8 @@ void sim_event_release(struct sim_event *e);
 void sim_hash(struct world *w, uint64_t a, uint64_t b, uint64_t c);
 /* Prints a line about what happens, with --trace. */
 __attribute__((format(printf, 2, 3))) void sim_trace(struct world *w, const char *format, ...);
-/* Reports that an invariant does not hold: the first report is kept and ends the run. */
+/* Reports that an invariant does not hold: the first report is kept and ends the run, unless the
+ * options tolerate it. */
 __attribute__((format(printf, 2, 3))) void sim_fail(struct world *w, const char *format, ...);
 
 /* faults.c */

@@ -26,6 +26,8 @@
 #define SHORT_LOGS_PPM 250000  /* share of the seeds with a small keep-slots */
 #define OUTCOMES_BYTES (128u << 10) /* the least, so that the ring of a long run is full */
 #define CHANGES_PPM 700000          /* share of the seeds in which members change */
+/* Ends a run with a loop that only a violation can stop. */
+#define TOLERATED_MAX 100000
 
 void sim_hash(struct world *w, uint64_t a, uint64_t b, uint64_t c)
 {
@@ -57,11 +59,12 @@ void sim_fail(struct world *w, const char *format, ...)
 
 	if (w->failed)
 		return;
-	w->failed = true;
 	va_start(arguments, format);
 	vsnprintf(w->failure, sizeof(w->failure), format, arguments);
 	va_end(arguments);
 	sim_trace(w, "VIOLATED %s", w->failure);
+	w->failed = w->options->tolerates == NULL || !w->options->tolerates(w->failure) ||
+		    ++w->tolerated > TOLERATED_MAX;
 }
 
 /* A master that started less than this long ago counts as young. A master takes no disk as gone
