@@ -217,8 +217,12 @@ def sleeping_machine(command):
         assert d.holds("a")
         s.cut_off()
         if CLIENT.sleeps_itself:
-            d.send("sleep", "z", 2 * LONGEST_S * 1000)
+            # The first sleep wakes the Go client, which then replaces its alarm by a timer.
+            d.send("sleep", "z", 0)
             d.expect("z", "slept")
+            assert d.holds("a")
+            # The next command follows at once, or that timer could notice first.
+            d.send("sleep", "z", 2 * LONGEST_S * 1000)
         else:
             with open(s.cell.path("slept"), "r+b") as f:
                 f.write(struct.pack("q", 2 * LONGEST_S))
