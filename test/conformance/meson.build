@@ -61,7 +61,7 @@ endforeach
 all_needs = [chubbyd_exe, chubby_exe]
 foreach client, needs : conformance_clients
   all_needs += needs
-  test('conformance-' + client + '-planted', python, suite: ['cell', soak], timeout: 1800,
+  test('conformance-' + client + '-planted', python, suite: ['cell', 'nightly'], timeout: 1800,
     args: [cell_run, files('planted_test.py'), '--client', client], env: cell_env,
     depends: [chubbyd_exe, chubby_exe, needs])
 endforeach
