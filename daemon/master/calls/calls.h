@@ -73,7 +73,7 @@ struct client_past {
 };
 
 /* A call that is not answered yet. Owned by the table in struct master. */
-/* What the sessions and claims that an operator removes have been promised. */
+/* Describes the time promised to the sessions and claims that an operator removes. */
 struct removed_holders {
 	int64_t lease_ns;          /* the longest lease that one of them asked for */
 	int64_t claim_deadline_ms; /* the latest one; 0: there is no claim */
