@@ -535,6 +535,7 @@ struct world {
 	uint64_t acked_at_calm;
 	struct slot served_slot; /* the last one that a master has applied under its lease */
 	int64_t settled_ns;
+	bool is_master_late;       /* the check for a master after the faults was postponed */
 	uint64_t applied_near_end; /* slots, at any replica: all must reach it before the end */
 	/* Times without a master, from a crash of the serving one to the next one's epoch. */
 	int64_t served_ns;           /* when a master was last seen */

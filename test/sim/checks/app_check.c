@@ -271,10 +271,11 @@ static bool has_visitors(const struct world *w)
 
 /* Returns whether the end of the run may find sessions of dead apps. Each new master may give them
  * some seconds more (master/master.h), and many more where thousands come back; after more than one
- * new master since the faults stopped, the end of the run may find them. */
+ * new master since the faults stopped, or a late one, the end of the run may find them. */
 static bool may_find_dead(const struct world *w, const struct cell *c)
 {
-	return has_visitors(w) || cell_meta(c)->epoch.n > w->apps->epoch_at_calm + 1;
+	return has_visitors(w) || w->is_master_late ||
+	       cell_meta(c)->epoch.n > w->apps->epoch_at_calm + 1;
 }
 
 /* Checks that the sessions of dead apps have ended: the apps vanished long enough ago. A session

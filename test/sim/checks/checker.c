@@ -535,6 +535,7 @@ void sim_check_settled(struct world *w)
 	 * its lease goes on. */
 	if (sim_serving(w) != NULL || w->now_ns - w->served_ns <= sim_stretched(w, NS_PER_S))
 		return;
+	w->is_master_late = true;
 	if (awaits_state(w) || members_are_changing(w))
 		again_ns = w->now_ns + sim_stretched(w, MASTER_WITHIN_NS);
 	if (again_ns > w->now_ns && again_ns < w->options->until_ns)
