@@ -13,8 +13,6 @@ from lib.gateway import Gateway
 # Another copy of kazoo, such as the unpacked sources of its newest release.
 KAZOO = cases.option("kazoo", "")
 HANG_S = 120
-# These tests give each step a second or two, which a busy machine can miss.
-ATTEMPTS = 3
 # A gateway has neither `reconfig` nor a read-only mode, and these gateways have no certificates.
 LEFT_OUT = "Reconfig", "ReadOnly", "SSL"
 
@@ -100,20 +98,16 @@ def run_tests(c, modules, least, is_wanted=lambda name: True):
     with contextlib.ExitStack() as stack:
         cluster = Cluster(Server(stack.enter_context(Gateway(c))) for _ in range(3))
         harness.get_global_cluster = lambda: cluster
-        passed = set()
-        for _ in range(ATTEMPTS):
-            plugin = Plugin(is_wanted)
-            status = pytest.main(["-qq", "--color=no", "--tb=short", "-c", os.devnull, "-W",
-                                  "ignore", "-p", "no:cacheprovider", "-p", "no:faulthandler",
-                                  "--pyargs", *(f"kazoo.tests.test_{m}" for m in modules.split())],
-                                 plugins=[plugin])
-            signal.alarm(0)
-            passed |= plugin.passed
-            if not plugin.failed:
-                break
-            is_wanted = plugin.failed.__contains__
-        print(f"{len(passed)} tests have passed")
-        assert status == 0 and len(passed) >= least, sorted(plugin.failed)
+        plugin = Plugin(is_wanted)
+        status = pytest.main(["-qq", "--color=no", "--tb=short", "-c", os.devnull, "-W", "ignore",
+                              "-p", "no:cacheprovider", "-p", "no:faulthandler", "--pyargs",
+                              *(f"kazoo.tests.test_{m}" for m in modules.split())],
+                             plugins=[plugin])
+        signal.alarm(0)
+        print(f"{len(plugin.passed)} tests have passed")
+        # Kazoo's tests give each step a second or two, and report a missed step as an assertion.
+        cases.assert_timely(not plugin.failed, sorted(plugin.failed))
+        assert status == 0 and len(plugin.passed) >= least, status
 
 
 @case

@@ -192,27 +192,24 @@ def take_over(db, counter, holder, successor):
 
 
 def pause(s, row):
-    """Pauses one holder of a new lock. On a busy machine, the holder can lose its short lease
-    before the pause, and is then replaced."""
-    for attempts_left in reversed(range(ATTEMPTS)):
-        counter = next(s.counters)
-        s.db.run("INSERT INTO counters VALUES (%s, 0)", counter)
-        with start(s, row, counter, "holder") as holder:
-            holder.start_batch(1000000)
-            is_alive = holder.wait("commits", lambda: holder.commits or holder.outcomes)
-            time.sleep(row.busy_s)
-            holder.signal(signal.SIGSTOP)
-            if not is_alive or holder.outcomes:
-                assert attempts_left, f"{holder.name} always fails before the pause"
-                print(f"{holder.name} failed before the pause, and is replaced")
-                continue
-            with start(s, row, counter, "successor") as successor:
-                try:
-                    state = take_over(s.db, counter, holder, successor)
-                except AssertionError:
-                    print(f"counter {counter}: {row}")
-                    raise
-                return Result(row, state, successor.commits[0][1] - successor.held_at)
+    """Pauses one holder of a new lock."""
+    counter = next(s.counters)
+    s.db.run("INSERT INTO counters VALUES (%s, 0)", counter)
+    with start(s, row, counter, "holder") as holder:
+        holder.start_batch(1000000)
+        is_alive = holder.wait("commits", lambda: holder.commits or holder.outcomes)
+        time.sleep(row.busy_s)
+        holder.signal(signal.SIGSTOP)
+        # On a busy machine, the holder can lose its short lease.
+        cases.assert_timely(is_alive and not holder.outcomes,
+                            f"{holder.name} failed before the pause")
+        with start(s, row, counter, "successor") as successor:
+            try:
+                state = take_over(s.db, counter, holder, successor)
+            except AssertionError:
+                print(f"counter {counter}: {row}")
+                raise
+            return Result(row, state, successor.commits[0][1] - successor.held_at)
 
 
 def pause_all(s, rows):
