@@ -5,14 +5,14 @@ import subprocess
 import sys
 import tempfile
 
-from lib.cases import case
+from lib.cases import case, long_case
 from lib.cell import TOP
 
 HEAD = "from lib import cases\nfrom lib.cases import case\n"
 GOOD = '@case\ndef good():\n    "passes"\n'
 
 
-def outcome(source, ci="", command="report"):
+def outcome(source, ci="", command="report", result=""):
     """Runs a file of cases, and returns the status and the output of test/results for it."""
     env = dict(os.environ, CI=ci)
     with tempfile.TemporaryDirectory() as room:
@@ -24,7 +24,8 @@ def outcome(source, ci="", command="report"):
         os.makedirs(f"{room}/build/meson-logs")
         with open(f"{room}/build/meson-logs/run.abc.default.{run}.cells-timed.json", "w",
                   encoding="utf-8") as f:
-            json.dump({"name": "some", "result": "FAIL" if r.returncode else "OK", "command": [],
+            json.dump({"name": "chubby:cell / some", "command": [], "returncode": r.returncode,
+                       "result": result or ("FAIL" if r.returncode else "OK"),
                        "starttime": 1, "duration": 1, "stdout": r.stdout, "stderr": r.stderr}, f)
         r = subprocess.run(
             [sys.executable, f"{TOP}/test/results", "--commit", "abc", "--mode", "default",
@@ -65,6 +66,42 @@ def repetitions():
         source = f'{late}@case\ndef other():\n    "varies"\n    {body}\n'
         assert outcome(source, command="late") == (0, "some\n" * is_repeated), body
     assert outcome(late)[0] == 1
+
+
+@case
+def hidden_failures():
+    """a violation, a crash or an unfinished report is not mistaken for a failure by time"""
+    head = "import os, subprocess, sys\nfrom lib import cell\n"
+    late = '@case\ndef late():\n    "is late"\n    raise cases.Late("too slow")\n'
+    unread = ("p = subprocess.Popen(['echo', cases.violated('write')], stdout=subprocess.PIPE)\n"
+              "    p.wait()\n    raise cases.Late('no progress')")
+    replaced = "try: assert 0\n    finally: raise cases.Late('the cleanup hangs') from None"
+    for at_once, body in ((1, unread), (1, replaced), (1, "os.kill(os.getpid(), 9)"),
+                          (1, "sys.exit('gone')"), (2, "print('x'); os.kill(os.getpid(), 9)")):
+        source = (f'{head}cases.side_by_side({at_once})\n{late}'
+                  f'@case\ndef other():\n    "varies"\n    {body}\n')
+        assert outcome(source, command="late") == (0, ""), body
+    cut_short = '@case\ndef hangs():\n    "is killed"\n    os.kill(os.getpid(), 9)\n'
+    assert outcome(head + cut_short, command="late", result="TIMEOUT") == (0, "")
+    failed = '@case\ndef bad():\n    "fails"\n    assert 0, "a wrong answer"\n'
+    assert "a wrong answer" in outcome(head + failed + cut_short, result="INTERRUPT")[1]
+
+
+@long_case
+def crashed_replica():
+    """a case fails if a replica crashes, even though the cell recovers"""
+    for how in "Cell(1)", "Cell(1, by_hand=True)":
+        status, said = outcome(f"""import resource, signal
+from lib.cell import Cell
+@case
+def crash():
+    "recovers"
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    with {how} as c:
+        c.end([1], signal.SIGFPE)
+        c.start(1) if c.by_hand else c.wait_master()
+""")
+        assert status == 1 and "a replica has crashed" in said, said
 
 
 @case

@@ -46,13 +46,14 @@ class Project:
     def commit(self):
         self.git("commit", "-qam", "change", "--allow-empty", "--no-verify")
 
-    def run(self, *options, **scripts):
+    def run(self, *options, ci="", **scripts):
         """Returns the exit status, the tests that ran, and the output."""
         for name in self.names:
             (self.top / f"{name}.sh").write_text(scripts.get(name, ":"))
         (self.top / "ran").write_text("")
         r = subprocess.run(["sh", "-c", 'echo $$ >group; exec test/run --no-install "$@"', "sh",
-                            *options], cwd=self.top, env={"PATH": os.environ["PATH"]}, text=True,
+                            *options], cwd=self.top, text=True,
+                           env={"PATH": os.environ["PATH"], "CI": ci},
                            start_new_session=True, stdout=subprocess.PIPE,
                            stderr=subprocess.STDOUT, check=False)
         print(r.stdout.replace("VIOLATED", "violated").replace("Sanitizer", " sanitizer")
@@ -85,6 +86,20 @@ def failure():
         assert p.run("--resume")[:2] == (1, [])
         p.commit()
         assert p.run("--resume")[:2] == (0, ["first", "second"])
+
+
+@case
+def earlier_runs():
+    """CI runs what an earlier run has skipped, and records in an earlier format do no harm"""
+    with project() as p:
+        assert p.run(second="exit 77")[0] == 0
+        assert p.run("--resume", ci="true")[:2] == (0, ["second"])
+        for records in (p.top / "build/test-results").iterdir():
+            records.write_text(records.read_text().replace('"late"', '"repeated"'))
+        p.commit()
+        assert p.run()[0] == 0
+        status, _, said = p.run("--part", "third")
+        assert status == 1 and "no test of this level is in that part" in said
 
 
 @case

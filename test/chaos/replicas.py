@@ -168,6 +168,10 @@ class ChaosCell(cells.Cell):
         replica.process = None
         replica.starts_at = now + RESTART_AFTER_S
 
+    def crashes(self):
+        """look_after() has judged every exit."""
+        return []
+
     def last_words(self, replica):
         with open(replica.log, errors="replace") as f:
             return "".join(f.readlines()[-3:]).strip()

@@ -78,8 +78,8 @@ def play_row(s, row, title):
     result = (f"{title}: {lapses} of {HOLDERS} leases ran out; {each:.1f} handshakes for each "
               f"holder, of at most {limit:g}")
     print(result, flush=True)
-    cases.assert_timely(not lapses and each <= limit, result)
     assert all(p.poll() is None for p in s.fleet.processes), f"a holder exited: {s.fleet.text()}"
+    cases.assert_timely(not lapses and each <= limit, result)
 
 
 def play(client, size, rows):

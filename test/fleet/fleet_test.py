@@ -161,6 +161,7 @@ def outage():
         for i in c.first_machines():
             c.resume(i)
         time.sleep(LEASE_S - OUTAGE_S)  # A lease from before the outage has run out by then.
+        assert all((p.poll() or 0) >= 0 for p in commands), "chubby lock has crashed"
         cases.assert_timely(
             not holders.seen()["lapsed"] and all(p.poll() is None for p in commands),
             f"holders had to stop: {holders.seen()}")

@@ -12,6 +12,7 @@ timeout only finds a hang. within() and bound() take the bounds on times.
 Environment:
   CHUBBY_TEST_RELEASE=1   the release gate: bounds on times hold, and nightly cases run too
   CHUBBY_TEST_NIGHTLY=1   the soak tests: the same, with random seeds and larger workloads
+  CHUBBY_TEST_SEED=N      the seed; test/run --soak draws one, so that a repeated test keeps it
   CHUBBY_TEST_LONG=1      tests repeat more, and their long cases run too
   CI=true                 a case fails if it would be skipped for want of a program
 """
@@ -109,7 +110,8 @@ def violated(evidence: Any) -> str:
 
 @functools.lru_cache(maxsize=None)
 def seed() -> int:
-    number = option("seed", random.SystemRandom().randrange(1 << 30) if NIGHTLY else 1)
+    usual = random.SystemRandom().randrange(1 << 30) if NIGHTLY else 1
+    number = option("seed", int(os.environ.get("CHUBBY_TEST_SEED", usual)))
     print(f"repeat with --seed {number}", flush=True)
     return number
 

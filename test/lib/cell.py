@@ -46,6 +46,7 @@ SHORT_LEASE_MS = 400
 # it, because a longer lease or heartbeat also lengthens the deadlines of an election.
 DEFAULTS = None
 DIVERGED = "differs from that of"  # A replica logs this about its state (engine/consistency.c).
+CRASHES = signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 reports.collect()
@@ -160,10 +161,12 @@ class Cell:
         self.running: dict[int, subprocess.Popen[Any]] = {}  # replicas that were started by hand
         self.listening: dict[int, str] = {}                  # where these are, for clients
         self.paused: set[int] = set()
+        self.ever_running: list[subprocess.Popen[Any]] = []
         self.restarts_held = False
 
     def __enter__(self) -> Cell:
         self.older_processes = processes.started()
+        self.dev_log = tempfile.TemporaryFile("a+", errors="replace")
         Cell.open_cells.append(self)
         assert self.env  # Clients keep the environment of this moment.
         try:
@@ -191,12 +194,24 @@ class Cell:
             Cell.open_cells.remove(self)
             self.end_clients()  # and the replicas that would not stop
             ports.release_base(self.base)
-        if kind is None or issubclass(kind, cases.Skipped):
+        crashes = self.crashes()
+        self.dev_log.close()
+        if not crashes and (kind is None or issubclass(kind, cases.Skipped)):
             shutil.rmtree(self.data, ignore_errors=True)
             return
         print(f"the cell's directory is kept: {self.data}")
         for i in sorted({*self.first_machines(), *self.listening}):
             print(f"-- replica {i}", *self.log(i).splitlines()[-15:], sep="\n")
+        assert not crashes, f"a replica has crashed: {crashes}"
+
+    def crashes(self) -> list[str]:
+        """A replica that crashes is restarted, so a case may notice only a delay, or nothing."""
+        self.dev_log.seek(0)
+        ends = [*map(int, re.findall(r"killed by signal (\d+)", self.dev_log.read())),
+                *(-(p.poll() or 0) for p in self.ever_running)]
+        return [signal.Signals(number).name for number in ends if number in CRASHES] + [
+            line for i in {*self.first_machines(), *self.listening}
+            for line in self.log(i).splitlines() if ": check failed: " in line]
 
     def end_clients(self) -> None:
         daemons = {p.pid for c in Cell.open_cells for p in (c.dev, *c.running.values()) if p}
@@ -359,13 +374,14 @@ class Cell:
         commands = {
             self.directory(i): [*self.prepare_run(i), *self.common_options(), *self.tls_options(i)]
             for i in self.first_machines()}
-        self.dev = subprocess.Popen([sys.executable, "-I", SUPERVISOR, json.dumps(commands)])
+        self.dev = subprocess.Popen([sys.executable, "-I", SUPERVISOR, json.dumps(commands)],
+                                    stdout=self.dev_log)
 
     def start_dev(self) -> None:
         self.dev = subprocess.Popen(
             [CHUBBYD, "dev", "--data", self.data, "--replicas", str(self.replicas), "--port",
              str(self.base), "--cell", self.name, *(["--tls"] if self.tls else []), "--",
-             *self.common_options()], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+             *self.common_options()], stdout=subprocess.DEVNULL, stderr=self.dev_log)
 
     def start_by_hand(self, i: int, options: list[str], how: dict[str, Any]) -> None:
         assert i not in self.running or self.running[i].poll() is not None, f"replica {i} runs"
@@ -381,6 +397,7 @@ class Cell:
         with open(self.log_path(i), "ab") as log:
             self.running[i] = subprocess.Popen([*self.prepare_run(i), *words],
                                                **{"stderr": log, **how})
+        self.ever_running.append(self.running[i])
 
     def stop(self, *machines: int, how: int = signal.SIGTERM) -> None:
         """Stops these replicas until the test starts them or allows restarts; or the whole cell."""
@@ -634,7 +651,12 @@ def finish(workers: Iterable[subprocess.Popen[str]], timeout: float = 120) -> li
     """Waits for workers; returns what each counted, and fails with what they complained of."""
     results, complaints = [], []
     for w in workers:
-        out, err = w.communicate(timeout=timeout)
+        try:
+            out, err = w.communicate(timeout=timeout)
+        except subprocess.TimeoutExpired:
+            if complaints:
+                break
+            raise
         if w.returncode != 0:
             complaints.append(f"status {w.returncode}: {err}")
         if out.strip():

@@ -36,7 +36,8 @@ def main(commands: dict[str, list[str]]) -> None:
             if directory not in running and time.monotonic() >= due[directory]:
                 running[directory] = start(pathlib.Path(directory), command)
             elif directory in running and running[directory].poll() is not None:
-                del running[directory]
+                if (status := running.pop(directory).returncode) < 0:
+                    print(f"{directory} was killed by signal {-status}", flush=True)
                 due[directory] = time.monotonic() + RESTART_AFTER_S
         time.sleep(POLL_S)
     for replica in running.values():

@@ -21,6 +21,9 @@ SKIPPED_CASE = re.compile(r"^ok +(?:\d+ )?(?:- )?(.*?) *# SKIP *(.*)$", re.MULTI
 PASSED_CASE = re.compile(r"^(?:\[ +OK \] |ok +(?!.*# SKIP))", re.MULTILINE)
 # A case that has failed only by time has this mark.
 LATE_CASE = re.compile(r"^not ok .* \[late\]$", re.MULTILINE)
+# The last line of test/cell/run. Without it, the failures of some cases may be unreported.
+LAST_LINE = re.compile(r"^1\.\.\d+$", re.MULTILINE)
+ON_REAL_CELLS = re.compile(r"[:+](?:basic|cell|chaos|checked)\b.* / ")
 FAILED_CASE = re.compile(r"^(?:not ok|FAIL|FATAL|\[ +(?:ERROR|FAILED) +\])", re.MULTILINE)
 FAILURE = re.compile(
     r"^(?:not ok|VIOLATED|FAIL|FATAL|\[ +(?:ERROR|FAILED) +\]|[# ]*\w*Error\b).*", re.MULTILINE)
@@ -69,6 +72,15 @@ class Record:
         return not self.passed and self.result != "INTERRUPT"
 
 
+def is_late(test: dict[str, Any], output: str) -> bool:
+    """Whether a test has exceeded a time limit, and has neither crashed nor been cut short."""
+    if ON_REAL_CELLS.search(test["name"]) and not LAST_LINE.search(output):
+        return False
+    if test["result"] == "FAIL":
+        return test["returncode"] == 1 and bool(LATE_CASE.search(output))
+    return bool(test["result"] == "TIMEOUT")
+
+
 def record_of(log: pathlib.Path, test: dict[str, Any]) -> Record:
     _, commit, mode, run, phase = log.name.split(".")[:5]
     output = (test.get("stderr") or "") + "\n" + (test.get("stdout") or "")
@@ -77,20 +89,21 @@ def record_of(log: pathlib.Path, test: dict[str, Any]) -> Record:
     passed = test["result"] in ("OK", "EXPECTEDFAIL")
     unsafe = SANITIZER.search(output) or (None if passed else VIOLATION.search(output))
     unsafe = unsafe or (BROKEN_RULE.search(output) if test["result"] == "FAIL" else None)
-    is_late = test["result"] == "TIMEOUT" or test["result"] == "FAIL" and LATE_CASE.search(output)
+    has_failed_case = bool(FAILED_CASE.search(LATE_CASE.sub("", output)))
+    result = "FAIL" if test["result"] == "INTERRUPT" and has_failed_case else test["result"]
     seed = SEED.search(" ".join(test["command"])) or SEED.search(output)
     last = [line for line in output.splitlines()
             if line.strip()][-1 if test["result"] == "SKIP" else -3:]
     return Record(
         commit=commit, mode=mode, run=run, phase=phase.removesuffix("-timed"),
-        build=log.parts[-3], name=re.split(r" / |:", test["name"])[-1], result=test["result"],
+        build=log.parts[-3], name=re.split(r" / |:", test["name"])[-1], result=result,
         seed=seed[1] if seed else None, started=test["starttime"],
         wall_s=round(test["duration"], 3),
         cpu_s=round(sum(float(f"{a}.{b}") + float(f"{c}.{d}") for a, b, c, d in times[-1:]), 3),
         ci=run.endswith("-ci"),
         cases=max(1, len(PASSED_CASE.findall(output))) if passed else 0,
         skipped=[f"{case}: {reason}" for case, reason in SKIPPED_CASE.findall(output)],
-        late=bool(is_late) and not unsafe and not FAILED_CASE.search(LATE_CASE.sub("", output)),
+        late=is_late(test, output) and not unsafe and not has_failed_case,
         reasons=[] if passed else [line[:400] for line in FAILURE.findall(output)[:6] or last],
         unsafe=unsafe[0].strip()[:400] if unsafe else None, log=str(log.with_suffix(".txt")))
 
@@ -106,9 +119,11 @@ def lines_of(path: pathlib.Path) -> Iterator[dict[str, Any]]:
 
 
 def load(commit: str) -> list[Record]:
-    """Returns the records of a commit, the oldest first."""
+    """Returns the records of a commit, the oldest first, except those in an earlier format."""
     path = DIRECTORY / f"{commit}.jsonl"
-    return [Record(**fields) for fields in lines_of(path)] if path.exists() else []
+    names = {field.name for field in dataclasses.fields(Record)}
+    return [Record(**fields) for fields in (lines_of(path) if path.exists() else ())
+            if fields.keys() == names]
 
 
 def collect() -> None:
