@@ -60,6 +60,12 @@ struct tally {
 	int64_t simulated_ns, changed_ns; /* the latter: in worlds whose members changed */
 };
 
+#ifdef SIM_MUTANTS
+#define PROGRAM "sim-mutants"
+#else
+#define PROGRAM "sim"
+#endif
+
 /* Printed when an assertion inside the libraries aborts the process. */
 static char replay_command[512];
 static char mutant_text[256];
@@ -125,10 +131,10 @@ static void replay_prepare(const struct arguments *a, uint64_t seed)
 		snprintf(distance, sizeof(distance), " --distance %d",
 			 (int)(o->distance_ns / NS_PER_MS));
 	snprintf(replay_command, sizeof(replay_command),
-		 "sim --seed %" PRIu64 " --profile %s --until %ds --replicas %u --spares %u "
+		 "%s --seed %" PRIu64 " --profile %s --until %ds --replicas %u --spares %u "
 		 "--clients %u%s%s%s",
-		 seed, o->profile->name, (int)(o->until_ns / NS_PER_S), o->replicas, o->spares,
-		 o->clients, distance, mutant, expect);
+		 PROGRAM, seed, o->profile->name, (int)(o->until_ns / NS_PER_S), o->replicas,
+		 o->spares, o->clients, distance, mutant, expect);
 }
 
 static void failovers_gather(struct tally *t, const struct world *w)
@@ -300,7 +306,9 @@ static int usage(void)
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
 		"          replace rollback spoilt unreached transfer gateways guests\n"
 		"          gray gray-chaos overload neighbours claims claims-chaos deaths lines\n"
-		"          of the cell alone: bare calm liar busy wild restore\n");
+		"          keys capacity starved crowd fleet fleet-restart fleet-outage\n"
+		"          of the cell alone: bare calm liar busy wild power restore\n"
+		"--until is at least 20s. With --mutant, status 0 means that the bug was caught.\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {
 		if (sim_mutant_name((enum sim_mutant)i) != NULL)
 			fprintf(stderr, "mutant %d: %s\n", i, sim_mutant_name((enum sim_mutant)i));
@@ -432,13 +440,18 @@ static bool arguments_parse(int argc, char **argv, struct arguments *a)
 		{"clients", required_argument, NULL, 'c'},
 		{"distance", required_argument, NULL, 'd'},
 		{"scenario", required_argument, NULL, 'o'},
+		{"help", no_argument, NULL, 'h'},
 		{NULL, 0, NULL, 0},
 	};
 	int option;
 
-	while ((option = getopt_long(argc, argv, "", table, NULL)) != -1)
-		if (!option_parse(a, option, optarg))
-			return false;
+	while ((option = getopt_long(argc, argv, "", table, NULL)) != -1) {
+		if (option_parse(a, option, optarg))
+			continue;
+		if (optarg != NULL)
+			fprintf(stderr, PROGRAM ": invalid value: %s\n", optarg);
+		return false;
+	}
 	if (expected != NULL && a->mutant_name == NULL)
 		return false;
 	return optind == argc && (a->last > 0) != (a->scenario != NULL);
@@ -465,7 +478,7 @@ static int scenario_run(const struct arguments *a)
 {
 	int code;
 
-	snprintf(replay_command, sizeof(replay_command), "sim --scenario %s", a->scenario);
+	snprintf(replay_command, sizeof(replay_command), PROGRAM " --scenario %s", a->scenario);
 	if (a->mutant_name != NULL)
 		snprintf(mutant_text, sizeof(mutant_text),
 			 "mutant %d (%s): caught by an assertion in %s\n", a->mutant,
