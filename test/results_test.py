@@ -60,6 +60,7 @@ def repetitions():
             ("pass", True),
             ("__import__('subprocess').run(['sleep', '9'], timeout=0.01)", True),
             ("__import__('lib.cell').cell.wait_for('nothing', bool, 0)", True),
+            ("try: assert 0\n    except Exception as e: raise cases.Late('a stall') from e", True),
             ("assert 0", False),
             ("raise cases.Late(cases.violated('two holders'))", False),
             ("try: assert 0\n    finally: raise cases.Late('the cleanup hangs')", False)):
@@ -73,8 +74,9 @@ def hidden_failures():
     """a violation, a crash or an unfinished report is not mistaken for a failure by time"""
     head = "import os, subprocess, sys\nfrom lib import cell\n"
     late = '@case\ndef late():\n    "is late"\n    raise cases.Late("too slow")\n'
-    unread = ("p = subprocess.Popen(['echo', cases.violated('write')], stdout=subprocess.PIPE)\n"
-              "    p.wait()\n    raise cases.Late('no progress')")
+    unread = ("p = subprocess.Popen(['echo', 'ready\\n', cases.violated('write')], text=True,\n"
+              "                     stdout=subprocess.PIPE)\n"
+              "    p.wait()\n    p.stdout.readline()\n    raise cases.Late('no progress')")
     replaced = "try: assert 0\n    finally: raise cases.Late('the cleanup hangs') from None"
     for at_once, body in ((1, unread), (1, replaced), (1, "os.kill(os.getpid(), 9)"),
                           (1, "sys.exit('gone')"), (2, "print('x'); os.kill(os.getpid(), 9)")):

@@ -458,6 +458,8 @@ endif
 # Other tests would distort the latencies that these measure in the release gate.
 alone_tests = ['cache-long', 'claim_crowd-long', 'full_cell-long', 'slow_handshakes-long',
   'thin_links-long', 'watch-long', 'web_views-long', 'hold_service', 'machines-13', 'packages']
+# Kazoo's tests give each step a second or two, and report a missed step as a failed assertion.
+alone_tests += 'zookeeper-kazoo'
 
 foreach row : cell_tests
   name = row[0]

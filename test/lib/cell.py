@@ -46,7 +46,7 @@ SHORT_LEASE_MS = 400
 # it, because a longer lease or heartbeat also lengthens the deadlines of an election.
 DEFAULTS = None
 DIVERGED = "differs from that of"  # A replica logs this about its state (engine/consistency.c).
-CRASHES = signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE
+CRASHES = signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 reports.collect()
@@ -209,9 +209,9 @@ class Cell:
         self.dev_log.seek(0)
         ends = [*map(int, re.findall(r"killed by signal (\d+)", self.dev_log.read())),
                 *(-(p.poll() or 0) for p in self.ever_running)]
-        return [signal.Signals(number).name for number in ends if number in CRASHES] + [
-            line for i in {*self.first_machines(), *self.listening}
-            for line in self.log(i).splitlines() if ": check failed: " in line]
+        crashes = [signal.Signals(number).name for number in ends if number in CRASHES]
+        return crashes and crashes + [line for i in {*self.first_machines(), *self.listening}
+                                      for line in self.log(i).splitlines() if "FATAL " in line]
 
     def end_clients(self) -> None:
         daemons = {p.pid for c in Cell.open_cells for p in (c.dev, *c.running.values()) if p}

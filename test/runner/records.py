@@ -23,8 +23,9 @@ PASSED_CASE = re.compile(r"^(?:\[ +OK \] |ok +(?!.*# SKIP))", re.MULTILINE)
 LATE_CASE = re.compile(r"^not ok .* \[late\]$", re.MULTILINE)
 # The last line of test/cell/run. Without it, the failures of some cases may be unreported.
 LAST_LINE = re.compile(r"^1\.\.\d+$", re.MULTILINE)
-ON_REAL_CELLS = re.compile(r"[:+](?:basic|cell|chaos|checked)\b.* / ")
-FAILED_CASE = re.compile(r"^(?:not ok|FAIL|FATAL|\[ +(?:ERROR|FAILED) +\])", re.MULTILINE)
+# Depending on its version, Meson names a test "PROJECT:SUITES / NAME" or "SUITES - PROJECT:NAME".
+ON_REAL_CELLS = re.compile(r"(?:^|[:+])(?:basic|cell|chaos|checked)\b.* [/-] ")
+FAILED_CASE = re.compile(r"^(?:not ok|FAIL|FATAL |\[ +(?:ERROR|FAILED) +\])", re.MULTILINE)
 FAILURE = re.compile(
     r"^(?:not ok|VIOLATED|FAIL|FATAL|\[ +(?:ERROR|FAILED) +\]|[# ]*\w*Error\b).*", re.MULTILINE)
 VIOLATION = re.compile(r"^.*\bVIOLATED\b.*", re.MULTILINE)
@@ -74,11 +75,11 @@ class Record:
 
 def is_late(test: dict[str, Any], output: str) -> bool:
     """Whether a test has exceeded a time limit, and has neither crashed nor been cut short."""
-    if ON_REAL_CELLS.search(test["name"]) and not LAST_LINE.search(output):
-        return False
-    if test["result"] == "FAIL":
-        return test["returncode"] == 1 and bool(LATE_CASE.search(output))
-    return bool(test["result"] == "TIMEOUT")
+    has_cells = bool(ON_REAL_CELLS.search(test["name"]))
+    if test["result"] == "TIMEOUT":
+        return not has_cells
+    return bool(test["result"] == "FAIL" and test["returncode"] == 1 and
+                LATE_CASE.search(output) and (not has_cells or LAST_LINE.search(output)))
 
 
 def record_of(log: pathlib.Path, test: dict[str, Any]) -> Record:

@@ -105,9 +105,7 @@ def run_tests(c, modules, least, is_wanted=lambda name: True):
                              plugins=[plugin])
         signal.alarm(0)
         print(f"{len(plugin.passed)} tests have passed")
-        # Kazoo's tests give each step a second or two, and report a missed step as an assertion.
-        cases.assert_timely(not plugin.failed, sorted(plugin.failed))
-        assert status == 0 and len(plugin.passed) >= least, status
+        assert status == 0 and len(plugin.passed) >= least, sorted(plugin.failed)
 
 
 @case

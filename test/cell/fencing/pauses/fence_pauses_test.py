@@ -200,6 +200,7 @@ def pause(s, row):
         is_alive = holder.wait("commits", lambda: holder.commits or holder.outcomes)
         time.sleep(row.busy_s)
         holder.signal(signal.SIGSTOP)
+        assert (holder.process.poll() or 0) >= 0, f"{holder.name} has crashed"
         # On a busy machine, the holder can lose its short lease.
         cases.assert_timely(is_alive and not holder.outcomes,
                             f"{holder.name} failed before the pause")
@@ -220,7 +221,8 @@ def pause_all(s, rows):
         pool.shutdown(cancel_futures=True)
     failures = [f.exception() for f in futures if not f.cancelled() and f.exception()]
     if failures:
-        raise max(failures, key=lambda e: cases.violated("") in str(e))
+        raise max(failures, key=lambda e: (cases.violated("") in str(e),
+                                           not isinstance(e, cases.Late)))
     return [f.result() for f in futures]
 
 
