@@ -77,6 +77,14 @@ def wait_reports(c: GrayCell, master: int, tolerates: int, words: str) -> None:
         raise type(e)(f"{e}: {said}") from None
 
 
+def refusal_to_remove(c: GrayCell, replica: int, fault: str) -> str:
+    r = c.chubby("member", "remove", str(replica), check=False)
+    # A disk is slow in comparison with the others, whose writes a busy machine delays too.
+    cases.assert_timely(r.returncode != 0 or fault != "slow", "the slow disk counted as healthy")
+    assert r.returncode == 1 and "no healthy majority would remain" in r.stderr, r
+    return r.stderr
+
+
 def check_fault(name: str) -> None:
     with GrayCell(3, STOP_WAIT, lease_ms=cells.LEASE_MS) as c:
         master = c.wait_whole()
@@ -85,8 +93,8 @@ def check_fault(name: str) -> None:
         wait_reports(c, master, 1, "")
         FAULTS[name].cause(c, faulty, other)
         wait_reports(c, master, 0, words)
-        cells.wait_for("the master to give the same reason", lambda: words in c.refuses(
-            1, "no healthy majority would remain", "member", "remove", str(master)))
+        cells.wait_for("the master to give the same reason",
+                       lambda: words in refusal_to_remove(c, master, name))
         assert can_stop(c, faulty)[0]
         c.running[master].terminate()
         cells.wait_for("the shutdown to be delayed", lambda: any(
