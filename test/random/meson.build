@@ -27,6 +27,6 @@ if get_option('b_sanitize').contains('address')
   test('random-long', random_run, args: ['--seconds', '1800'], suite: ['checked', soak],
     timeout: 2400, priority: 600, env: cell_env, depends: random_needs)
   test('random-mutants', random_run, args: ['--seconds', '600', '--seed', '1', '--mutants'],
-    suite: ['checked', soak], timeout: 4500, priority: 600, env: cell_env,
+    suite: ['checked', 'nightly'], timeout: 4500, priority: 600, env: cell_env,
     depends: [random_needs, random_mutants])
 endif

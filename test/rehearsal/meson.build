@@ -11,7 +11,7 @@ test('rehearsal-short', find_program('run'), args: ['--minutes', '20', '--seed',
   suite: ['chaos', 'nightly'], timeout: 2400, is_parallel: false, env: cell_env,
   depends: rehearsal_needs)
 test('rehearsal-planted', python, args: cell_run + files('planted_test.py'),
-  suite: ['chaos', soak], timeout: 3600, is_parallel: false, env: cell_env,
+  suite: ['chaos', 'nightly'], timeout: 3600, is_parallel: false, env: cell_env,
   depends: rehearsal_needs)
 test('rehearsal-verdict', python, args: cell_run + files('verdict_test.py'), suite: 'cell',
   timeout: 120, env: cell_env, depends: [libchubby, lin_exe])
