@@ -58,6 +58,13 @@ foreach client : ['c', 'python', 'java', 'go']
     timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: needs)
 endforeach
 
+foreach client : ['c', 'java', 'go']
+  test('conformance-' + client + '-names', python, timeout: 900, priority: 140, env: cell_env,
+    args: [cell_run, files('names_test.py'), '--client', client]
+      + (client == 'java' ? fewer_at_once : []),
+    suite: ['cell', 'nightly'], depends: [chubbyd_exe, chubby_exe, conformance_clients[client]])
+endforeach
+
 all_needs = [chubbyd_exe, chubby_exe]
 foreach client, needs : conformance_clients
   all_needs += needs

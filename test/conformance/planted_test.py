@@ -35,8 +35,11 @@ def copy_with(top, file, old, new):
 
 
 def file_of(finder):
-    with open(f"{HERE}/lifecycle_test.py", encoding="utf-8") as f:
-        return f.name if f"\ndef {finder}(" in f.read() else f"{HERE}/conformance_test.py"
+    for test in "lifecycle", "names":
+        with open(f"{HERE}/{test}_test.py", encoding="utf-8") as f:
+            if f"\ndef {finder}(" in f.read():
+                return f.name
+    return f"{HERE}/conformance_test.py"
 
 
 def assert_found(client, finder, file, old, new):

@@ -13,12 +13,14 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 
 from lib import cases
 
 INSIDE = "CHUBBY_NAMES_WORLD"
 TTL_S = 0
 A, AAAA, SRV = 1, 28, 33
+SERVFAIL, NXDOMAIN = 2, 3
 
 
 @contextlib.contextmanager
@@ -49,15 +51,34 @@ def family_of(address):
     return socket.AF_INET6 if ":" in address else socket.AF_INET
 
 
+def name_in(question):
+    labels, at = [], 12
+    while question[at]:
+        labels.append(question[at + 1:at + 1 + question[at]].decode("ascii"))
+        at += 1 + question[at]
+    return ".".join(labels)
+
+
 class Names:
-    """`dns` maps names to IP addresses, and `services` to lists of hosts with their ports. The
-    server answers them while it is not `silent`, after `delay_s`."""
+    """A DNS server, which the processes of this mount namespace use.
+
+      dns          maps a name to its IP addresses, with blanks between them
+      services     maps a name to a list of hosts with their ports
+      silent       questions are dropped; `silent_for` is a set of names for which they always are
+      error        SERVFAIL or NXDOMAIN replaces every answer
+      delay_s      the time that each answer takes; answers also wait while `open` is clear
+      asked        counts the questions; `asked_at` maps a name to the time of its first one
+      answered_at  maps a name and its addresses to the time when they were last sent
+    """
 
     def __init__(self, address="127.0.0.1"):
         self.at = tempfile.mkdtemp(prefix="chubby-names-")
         atexit.register(shutil.rmtree, self.at, ignore_errors=True)
         self.dns, self.silent, self.asked, self.delay_s = {}, False, 0, 0.0
-        self.services = {}
+        self.services, self.silent_for, self.error = {}, set(), 0
+        self.asked_at, self.answered_at = {}, {}
+        self.open = threading.Event()
+        self.open.set()
         self.hosts({})
         self.write("resolv.conf", f"nameserver {address}\n")
         self.write("nsswitch.conf", "hosts: files dns\n")
@@ -81,26 +102,30 @@ class Names:
         while True:
             question, client = self.socket.recvfrom(512)
             self.asked += 1
-            if not self.silent:
-                threading.Timer(self.delay_s, self.socket.sendto,
-                                (self.answer(question), client)).start()
+            name = name_in(question).lower()
+            self.asked_at.setdefault(name, time.monotonic())
+            if not self.silent and name not in self.silent_for:
+                found = name, None if self.error else self.dns.get(name)
+                threading.Timer(self.delay_s, self.send,
+                                (self.answer(question), client, found)).start()
+
+    def send(self, answer, client, found):
+        self.open.wait()
+        self.socket.sendto(answer, client)
+        self.answered_at[found] = time.monotonic()
 
     def answer(self, question):
         end = question.index(b"\0", 12) + 5
-        labels, at = [], 12
-        while question[at]:
-            labels.append(question[at + 1:at + 1 + question[at]].decode("ascii"))
-            at += 1 + question[at]
-        address = self.dns.get(".".join(labels).lower())
-        service = self.services.get(".".join(labels), [])
-        kind, records = question[at + 2], []
-        if address and kind == (AAAA if ":" in address else A):
-            records = [socket.inet_pton(family_of(address), address)]
+        addresses = "" if self.error else self.dns.get(name_in(question).lower()) or ""
+        service = [] if self.error else self.services.get(name_in(question), [])
+        kind = question[end - 3]
+        records = [socket.inet_pton(family_of(address), address) for address in addresses.split()
+                   if kind == (AAAA if ":" in address else A)]
         if kind == SRV:
             records = [struct.pack(">HHH", 0, 0, port) + b"".join(
                 bytes([len(label)]) + label.encode() for label in [*host.split("."), ""])
                 for host, port in service]
-        flags = 0x8180 if address or service else 0x8183  # there is no such name
+        flags = 0x8180 | (0 if addresses or service else self.error or NXDOMAIN)
         return (question[:2] + struct.pack(">HHHHH", flags, 1, len(records), 0, 0)
                 + question[12:end] + b"".join(
                     b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, TTL_S, len(r)) + r

@@ -1,0 +1,134 @@
+"""The scene of names_test.py: a cell whose members have DNS names, in a private network.
+
+Replica i advertises lock<i>.test, which leads to a relay. A replica therefore moves to another
+address without a restart. The replicas and the judge use literal addresses, so that every DNS
+question comes from the driver.
+"""
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import shutil
+import socket
+import time
+from typing import Any, Iterable, Iterator
+
+from lib import cell as cells
+from lib import names_world, production
+from lib.firewall import Firewall
+from lib.relay import Relay
+from scene import ANSWER_S, MASTER_LEASE_MS, PATH, Program, Scene
+from suite import USUAL_S
+
+PORT = 7401
+REPLICAS = 1, 2, 3
+SHARED_NAME = "cell.test"  # Every replica's certificate also has this name.
+DOWN = "127.0.1.200/29"  # Packets to these addresses are dropped.
+# A resolver asks for IPv4 and IPv6 addresses separately, within this time.
+BOTH_FAMILIES_S = 0.2
+
+
+def name_of(i: int) -> str:
+    return f"lock{i}.test"
+
+
+class NamedCell(cells.Cell):
+    def certify_replica(self, i: int) -> None:
+        self.certificate(i, "replica", str(i), f"{name_of(i)},{SHARED_NAME},127.0.0.1")
+
+
+class NamedScene(Scene):
+    """Moves this process to new network and mount namespaces. It must not have threads yet."""
+
+    def __init__(self, tls: bool = True, lease_s: int = USUAL_S) -> None:
+        self.firewall, self.down = Firewall(), [DOWN]
+        production.check(ctypes.CDLL(None, use_errno=True).unshare(production.CLONE_NEWNS))
+        names_world.run("mount", "--make-rprivate", "/")
+        self.names = names_world.Names()
+        self.names.hosts({socket.gethostname(): "127.0.0.1"})
+        self.lease_s, self.drivers, self.excuse, self.locks = lease_s, [], None, 0
+        self.cell = NamedCell(len(REPLICAS), tls=tls, lease_ms=MASTER_LEASE_MS, forwarded=True,
+                              addresses=lambda i: (f"{name_of(i)}:{PORT}", None))
+        self.relays: dict[int, Relay] = {}
+        for i in REPLICAS:
+            self.listen(i, f"127.0.1.{i}")
+        self.power_off()
+
+    @contextlib.contextmanager
+    def playing(self) -> Iterator[NamedScene]:
+        try:
+            with super().playing():
+                self.forget_questions()
+                yield self
+        finally:
+            shutil.rmtree(self.names.at)  # A forked case does not run exit handlers.
+
+    def start(self, command: list[str], hosts: Iterable[str]) -> Program:
+        driver = self.start_driver(command, CHUBBY_SERVERS=",".join(f"{h}:{PORT}" for h in hosts))
+        driver.expect("-", "ready")
+        return driver
+
+    # -- the judge ---------------------------------------------------------------------------
+
+    def master(self) -> int:
+        def only_master() -> Any:
+            found = [i for i in self.cell.expected() if self.cell.metrics(i).get("is_master")]
+            return len(found) == 1 and found[0]
+        return cells.wait_for("a master", only_master)
+
+    def followers(self) -> list[int]:
+        return sorted(set(REPLICAS) - {self.master()})
+
+    def direct(self) -> str:
+        """A follower would refer the judge to the master's name."""
+        return self.cell.loopback(self.master())
+
+    def assert_reconnects(self, driver: Program, token: int) -> None:
+        """A further lock shows that the driver has reached the master, and renewed its lease."""
+        self.locks += 1
+        driver.send("lock", f"n{self.locks}", f"{PATH}-{self.locks}")
+        answer = driver.take(None, "granted", "failed", "lost")
+        assert answer[1] == "granted", f"in place of a grant: {' '.join(answer)}"
+        assert driver.holds("a") and not driver.said(None, "lost"), "the driver reports a loss"
+        assert self.tokens() == [token] and self.tokens(f"{PATH}-{self.locks}") == [int(answer[2])]
+
+    # -- DNS ---------------------------------------------------------------------------------
+
+    def address_of(self, i: int) -> str:
+        return self.relays[i].listener.getsockname()[0]
+
+    def forget_questions(self) -> None:
+        self.names.asked_at.clear()
+        self.names.answered_at.clear()
+
+    def wait_resolved(self, seconds: float = ANSWER_S) -> None:
+        """Waits until DNS has told the driver the present address of every member."""
+        def is_resolved() -> bool:
+            times = [self.names.answered_at.get((name_of(i), self.address_of(i))) for i in REPLICAS]
+            return all(at and time.monotonic() - at > BOTH_FAMILIES_S for at in times)
+        cells.wait_for("a lookup of every member", is_resolved, seconds)
+
+    # -- faults ------------------------------------------------------------------------------
+
+    def listen(self, i: int, address: str) -> None:
+        self.relays[i] = Relay(self.cell.base + i, PORT, host=address)
+        self.names.dns[name_of(i)] = address
+
+    def power_off(self, *addresses: str) -> None:
+        self.down += addresses
+        self.firewall.apply(*(f"-d {address} -j DROP" for address in self.down))
+
+    def move(self, i: int) -> Relay:
+        """Gives the replica a new address. Returns the relay at the old one, which still works."""
+        old = self.relays[i]
+        self.listen(i, f"127.0.2.{i}")
+        return old
+
+    def fail_over(self) -> None:
+        """Kills the master, and breaks all connections, so that the driver must dial again."""
+        master, began = self.master(), time.monotonic()
+        self.cell.kill(master)
+        self.mend()
+        self.master()
+        if (took_s := time.monotonic() - began) > self.lease_s / 3:
+            self.excuse = f"the cell had no master for {took_s:.1f} s"

@@ -1,0 +1,259 @@
+"""A running client never needs DNS to keep its session, and follows addresses that change.
+
+docs/design.md states the rule under "Host names". suite.py describes the options, except that all
+cases but one use TLS. Each case has its own cell, network and DNS server: see names_scene.py.
+"""
+from __future__ import annotations
+
+import contextlib
+import socket
+import time
+from typing import Iterator
+
+from lib import cases, names_world
+from lib import cell as cells
+from lib.cases import case, nightly_case
+from names_scene import REPLICAS, SHARED_NAME, NamedScene, name_of
+from scene import ANSWER_S, PATH, Program
+from suite import CLIENT, LONGEST_S, SOURCE
+
+MEMBERS = [name_of(i) for i in REPLICAS]
+FIRST_LOOKUP_S, REFRESH_S = 1, 30
+LATE_S = 0.6  # A client dials the remembered addresses before such an answer arrives.
+SLOW_S = 4  # The system's resolver waits for 5 s.
+
+
+@cases.share
+@contextlib.contextmanager
+def built() -> Iterator[list[str]]:
+    yield CLIENT.command(SOURCE)
+
+
+def hold(s: NamedScene, command: list[str], hosts: list[str]) -> tuple[Program, int]:
+    """Returns a holder that has looked up every member, and its token."""
+    d = s.start(command, hosts)
+    token = d.lock("a")
+    s.wait_resolved()
+    return d, token
+
+
+def assert_exits(d: Program) -> None:
+    """A driver also fails if a race detector has found something."""
+    d.end()
+    cells.wait_for("the driver to exit", lambda: d.process.poll() is not None)
+    assert d.process.returncode == 0, f"the driver has exited with {d.process.returncode}"
+
+
+def assert_survives_failover(s: NamedScene, d: Program, token: int) -> None:
+    """The second reconnection shows that the failed lookups of the first have erased nothing."""
+    s.fail_over()
+    s.assert_reconnects(d, token)
+    s.mend()
+    s.assert_reconnects(d, token)
+    assert_exits(d)
+
+
+# ---- DNS fails; the first cases wait longest -----------------------------------------------------
+
+@nightly_case
+def refreshed_address(command: list[str]) -> None:
+    """a holder notices that the followers have moved, and later reaches them without DNS"""
+    with NamedScene().playing() as s:
+        d, token = hold(s, command, MEMBERS)
+        for i in s.followers():
+            old = s.address_of(i)
+            s.move(i).mend()
+            s.power_off(old)
+        s.wait_resolved(REFRESH_S + cases.bound(5))
+        s.names.silent = True
+        assert_survives_failover(s, d, token)
+
+
+@nightly_case
+def slow_dns(command: list[str]) -> None:
+    """a client locks although each DNS answer takes four seconds, and survives a failover"""
+    with NamedScene().playing() as s:
+        s.names.delay_s = SLOW_S
+        d, token = hold(s, command, [name_of(s.master())])
+        assert_survives_failover(s, d, token)
+
+
+@nightly_case
+def dead_first_name_server(command: list[str]) -> None:
+    """a client locks although the first name server is silent, and survives a failover"""
+    with NamedScene().playing() as s, socket.socket(type=socket.SOCK_DGRAM) as dead:
+        dead.bind(("127.0.0.54", 53))
+        s.names.write("resolv.conf", "nameserver 127.0.0.54\nnameserver 127.0.0.1\n")
+        d, token = hold(s, command, [name_of(s.master())])
+        assert_survives_failover(s, d, token)
+
+
+@nightly_case
+def silent_dns(command: list[str]) -> None:
+    """a holder keeps its lock in a failover while DNS is silent"""
+    with NamedScene().playing() as s:
+        d, token = hold(s, command, MEMBERS)
+        s.names.silent = True
+        assert_survives_failover(s, d, token)
+
+
+@case
+def learned_members(command: list[str]) -> None:
+    """the same holds if only the old master is configured, and the cell has named the others"""
+    with NamedScene().playing() as s:
+        d, token = hold(s, command, [name_of(s.master())])
+        s.names.silent = True
+        assert_survives_failover(s, d, token)
+
+
+@nightly_case
+def servfail(command: list[str]) -> None:
+    """a holder keeps its lock in a failover while DNS answers SERVFAIL"""
+    with NamedScene().playing() as s:
+        d, token = hold(s, command, MEMBERS)
+        s.names.error = names_world.SERVFAIL
+        assert_survives_failover(s, d, token)
+
+
+@case
+def nxdomain(command: list[str]) -> None:
+    """a holder keeps its lock in a failover while DNS denies that the names exist"""
+    with NamedScene().playing() as s:
+        d, token = hold(s, command, MEMBERS)
+        s.names.error = names_world.NXDOMAIN
+        assert_survives_failover(s, d, token)
+
+
+@nightly_case
+def late_names(command: list[str]) -> None:
+    """a member whose name did not exist is looked up again long before the next refresh"""
+    with NamedScene().playing() as s:
+        missing = {name_of(i): s.names.dns.pop(name_of(i)) for i in s.followers()}
+        d = s.start(command, [name_of(s.master())])
+        token = d.lock("a")
+        cells.wait_for("a denial of each name",
+                       lambda: all((name, None) in s.names.answered_at for name in missing))
+        s.names.dns.update(missing)
+        s.wait_resolved(REFRESH_S / 2)
+        s.names.silent = True
+        assert_survives_failover(s, d, token)
+
+
+# ---- addresses change ----------------------------------------------------------------------------
+
+@case
+def changed_address(command: list[str]) -> None:
+    """a holder follows replicas that have moved, although DNS answers late"""
+    with NamedScene().playing() as s:
+        d, token = hold(s, command, MEMBERS)
+        s.names.delay_s = LATE_S
+        addresses = [s.address_of(i) for i in REPLICAS]
+        relays = [s.move(i) for i in REPLICAS]
+        s.power_off(*addresses)
+        for relay in relays:
+            relay.mend()
+        s.assert_reconnects(d, token)
+        assert_exits(d)
+
+
+def assert_passes_over(s: NamedScene, command: list[str], moved: list[int]) -> None:
+    """Another cell of the same name takes over the addresses of these replicas. DNS tells their new
+    addresses only after the driver has dialled an old one."""
+    with cells.Cell(1, tls=s.cell.tls, web=False) as other:
+        d, token = hold(s, command, MEMBERS)
+        s.names.delay_s = LATE_S
+        s.names.open.clear()
+        relays = [s.move(i) for i in moved]
+        for relay in relays:
+            relay.to, relay.accepted = other.base + 1, 0
+        for relay in relays:
+            relay.mend()
+        cells.wait_for("a connection to an old address", lambda: any(r.accepted for r in relays))
+        s.names.open.set()
+        s.assert_reconnects(d, token)
+        assert not other.locks(), cases.violated(f"the other cell has granted {other.locks()}")
+        assert_exits(d)
+
+
+@case
+def wrong_certificate(command: list[str]) -> None:
+    """a server with another certificate at the old addresses is rejected, and the holder goes on"""
+    with NamedScene().playing() as s:
+        assert_passes_over(s, command, list(REPLICAS))
+
+
+@case
+def other_cell(command: list[str]) -> None:
+    """without TLS, another cell at the master's old address does not keep a holder from it"""
+    with NamedScene(tls=False).playing() as s:
+        assert_passes_over(s, command, [s.master()])
+
+
+# ---- a name has several addresses ----------------------------------------------------------------
+
+def assert_locks_through(s: NamedScene, command: list[str], bad: list[str],
+                         good: list[int]) -> None:
+    s.names.dns[SHARED_NAME] = " ".join([*bad, *map(s.address_of, good)])
+    for i in good:
+        s.relays[i].accepted = 0
+    d = s.start(command, [SHARED_NAME])
+    d.send("lock", "a", PATH)
+    cells.wait_for("a connection to a working replica",
+                   lambda: any(s.relays[i].accepted for i in good), ANSWER_S)
+    took_s = time.monotonic() - s.names.asked_at[SHARED_NAME]
+    print(f"a working replica was dialled {took_s:.2f} s after the lookup")
+    assert [d.granted("a")] == s.tokens()
+    cases.within(2, took_s, "passing over the bad addresses")
+    assert_exits(d)
+
+
+@case
+def first_address_frozen(command: list[str]) -> None:
+    """a client locks through a name whose first address belongs to a frozen follower"""
+    with NamedScene().playing() as s:
+        frozen, other = s.followers()
+        s.cell.pause(frozen)
+        assert_locks_through(s, command, [s.address_of(frozen)], [other, s.master()])
+
+
+@nightly_case
+def first_addresses_down(command: list[str]) -> None:
+    """a client locks through a name whose first two addresses drop all packets"""
+    with NamedScene().playing() as s:
+        assert_locks_through(s, command, ["127.0.1.201", "127.0.1.202"],
+                             [*s.followers(), s.master()])
+
+
+# ---- background lookups cost nothing -------------------------------------------------------------
+
+@case
+def short_job(command: list[str]) -> None:
+    """a member that the client does not dial is looked up only after the session's first second"""
+    with NamedScene().playing() as s:
+        master, followers = s.master(), s.followers()
+        for relay in s.relays.values():
+            relay.accepted = 0
+        d, _ = hold(s, command, [name_of(master)])
+        # The session began after the first lookup. A client also dials followers if a call is slow.
+        for i in followers:
+            after_s = s.names.asked_at[name_of(i)] - s.names.asked_at[name_of(master)]
+            cases.assert_timely(after_s >= 0.9 * FIRST_LOOKUP_S or s.relays[i].accepted,
+                                f"{name_of(i)} was looked up after {after_s:.2f} s")
+        assert_exits(d)
+
+
+@case
+def hanging_lookups(command: list[str]) -> None:
+    """lookups that hang for minutes delay neither each other, nor a lock, nor the exit"""
+    with NamedScene(lease_s=LONGEST_S).playing() as s:
+        s.names.silent_for = others = {name_of(i) for i in s.followers()}
+        s.names.write("resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n")
+        d = s.start(command, [name_of(s.master())])
+        token = d.lock("a")
+        cells.wait_for("a lookup of each follower", lambda: others <= s.names.asked_at.keys(),
+                       REFRESH_S / 2)
+        s.assert_reconnects(d, token)
+        began = time.monotonic()
+        assert_exits(d)
+        cases.within(2, time.monotonic() - began, "the exit")
+        s.wait_free()
