@@ -62,6 +62,7 @@ func New(config Config) (*Client, error) {
 	}
 	c := &Client{settings: settings, cells: map[string]*cell{}, work: newWorkGroup()}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	names.addClients(1)
 	return c, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -26,7 +27,8 @@ import (
 type conn struct {
 	address string
 	channel *grpc.ClientConn
-	trouble atomic.Pointer[error] // why the dial failed; gRPC keeps only the text
+	trouble atomic.Pointer[error]  // why the dial failed; gRPC keeps only the text
+	ip      atomic.Pointer[string] // the address of the host name that has answered, or has caused trouble
 
 	dialed     atomic.Bool
 	advancedAt atomic.Pointer[time.Time] // the end of the TCP connect, and then of the handshake
@@ -35,6 +37,7 @@ type conn struct {
 	// A search sets these before the first call.
 	connectTimeout func() time.Duration                           // After this time, the connect is repeated.
 	admit          func(ctx context.Context, isCapped bool) error // may delay or prevent the handshake
+	tried          []string                                       // These addresses are dialled last, in this order.
 }
 
 var errConnEnded = errors.New("the connection has ended")
@@ -93,88 +96,24 @@ func (c *conn) hasEnded() bool {
 	return state != connectivity.Connecting && state != connectivity.Ready
 }
 
-// connect repeats an unanswered connect with new sockets, because the kernel's backoff can outlast
-// the lease. The first attempt continues meanwhile, since DNS or the network may only be slow.
-func (c *conn) connect(ctx context.Context, network, address string) (net.Conn, error) {
-	if c.connectTimeout == nil {
-		return new(net.Dialer).DialContext(ctx, network, address)
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	outcomes := make(chan outcome[net.Conn])
-	attempt := func(timeout time.Duration) {
-		began := time.Now()
-		socket, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, network, address)
-		if err != nil && timeout > 0 && time.Since(began) >= timeout {
-			return
-		}
-		select {
-		case outcomes <- outcome[net.Conn]{socket, err}:
-		case <-ctx.Done():
-			if err == nil {
-				_ = socket.Close()
-			}
-		}
-	}
-	go attempt(0)
-	for timeout := c.connectTimeout(); ; {
-		select {
-		case o := <-outcomes:
-			return o.result, o.err
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(timeout):
-			timeout = c.connectTimeout()
-			go attempt(timeout)
-		}
-	}
+// mayBeMisdirected reports whether the connection went to an address that DNS has not given for the
+// server's name since the given time. Another server may have taken over such an address.
+func (c *conn) mayBeMisdirected(since time.Time) bool {
+	ip := c.ip.Load()
+	return ip != nil && !names.confirms(hostName(c.address), *ip, since)
 }
 
-func (c *conn) openSocket(ctx context.Context, ip, tlsDirectory string) (net.Conn, error) {
-	connect := func(network, address string) (net.Conn, error) {
-		socket, err := c.connect(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		c.advance()
-		tcp, isTCP := socket.(*net.TCPConn)
-		if isCapped := isTCP && capRetransmission(tcp); c.admit != nil {
-			if err = c.admit(ctx, isCapped); err != nil {
-				_ = socket.Close()
-				return nil, err
-			}
-		}
-		return socket, nil
+// triedNext returns the value of tried for the next connection to this server. c may be nil.
+func (c *conn) triedNext() []string {
+	if c == nil {
+		return nil
 	}
-	if path, ok := strings.CutPrefix(c.address, "unix:"); ok {
-		return connect("unix", path)
+	ip := c.ip.Load()
+	if ip == nil {
+		return c.tried
 	}
-	host, port, err := net.SplitHostPort(c.address)
-	if err != nil {
-		return nil, err
-	}
-	address := net.JoinHostPort(cmp.Or(ip, host), port)
-	if tlsDirectory == "" {
-		return connect("tcp", address)
-	}
-	config, err := loadTLS(tlsDirectory, host)
-	if err != nil {
-		return nil, err
-	}
-	socket, err := connect("tcp", address)
-	if err != nil {
-		return nil, err
-	}
-	secured := tls.Client(socket, config)
-	if err = secured.HandshakeContext(ctx); err == nil {
-		return secured, nil
-	}
-	_ = socket.Close()
-	if errors.As(err, new(*tls.CertificateVerificationError)) {
-		err = fail(ErrCertificate, "the server's certificate is refused; compare %s and the "+
-			"address with it: %w", filepath.Join(tlsDirectory, "ca.crt"), err)
-	}
-	return nil, err
+	tried := slices.DeleteFunc(slices.Clone(c.tried), func(other string) bool { return other == *ip })
+	return append(tried[max(len(tried)+1-maxAddresses, 0):], *ip)
 }
 
 func loadTLS(directory, host string) (*tls.Config, error) {

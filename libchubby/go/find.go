@@ -138,6 +138,8 @@ func (h *search) keepsName(server string) bool {
 	return h.route.tls == "" || needsTLS(server) || !slices.ContainsFunc(h.given, needsTLS)
 }
 
+const surveyTimeout = 2 * time.Second
+
 // survey refuses to begin a session if the application's servers belong to several cells of one
 // name, since each of them would grant the lock. Servers that are silent prove nothing.
 func (s *session) survey(ctx context.Context, found finding) error {
@@ -154,7 +156,7 @@ func (s *session) survey(ctx context.Context, found finding) error {
 			return
 		}
 		defer c.close()
-		_, err = c.findMaster(ctx, &pb.FindMasterRequest{Cell: s.route.name, CellId: id}, 2*time.Second)
+		_, err = c.findMaster(ctx, &pb.FindMasterRequest{Cell: s.route.name, CellId: id}, surveyTimeout)
 		if errors.Is(err, ErrWrongCell) {
 			object(fail(ErrWrongCell, "%s and %s are servers of different cells: correct the list, "+
 				"or run `chubbyd init` once for all machines", found.server, server))
@@ -165,14 +167,24 @@ func (s *session) survey(ctx context.Context, found finding) error {
 			continue
 		}
 		askers.Go(func() {
-			ips := []string{""}
-			if host, _, _ := net.SplitHostPort(server); host != "unix" {
-				lookup, cancel := context.WithTimeout(ctx, 2*time.Second)
-				defer cancel()
-				ips, _ = net.DefaultResolver.LookupHost(lookup, host) // Each may be another machine.
+			host := hostName(server)
+			if host == "" {
+				askAt(server, "")
+				return
 			}
-			for _, ip := range ips[:min(len(ips), maxServers)] {
-				askers.Go(func() { askAt(server, ip) })
+			l, _ := names.lookUp(host)
+			select {
+			case <-l.done:
+			case <-time.After(surveyTimeout):
+				return
+			case <-ctx.Done():
+				return
+			}
+			_, port, _ := net.SplitHostPort(server)
+			for _, ip := range l.ips[:min(len(l.ips), maxServers)] { // Each may be another machine.
+				if !slices.Contains(found.reply.Servers, net.JoinHostPort(ip, port)) {
+					askers.Go(func() { askAt(server, ip) })
+				}
 			}
 		})
 	}

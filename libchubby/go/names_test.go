@@ -8,6 +8,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
+	"runtime/pprof"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -34,14 +36,55 @@ func answerDNS(conn net.Conn, host byte) {
 	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
 }
 
-func TestNameWithUnderscoreChangesAddress(t *testing.T) {
+// isInOwnProcess reports whether the test runs alone, as it must to replace the resolver. If not,
+// it runs the test in a new process.
+func isInOwnProcess(t *testing.T) bool {
 	t.Parallel()
-	if os.Getenv("OWN_RESOLVER") == "" { // The resolver is global, so the test needs its own process.
-		again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-		again.Env = append(os.Environ(), "OWN_RESOLVER=1")
-		if said, err := again.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, said)
+	if os.Getenv("OWN_RESOLVER") != "" {
+		return true
+	}
+	again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+	again.Env = append(os.Environ(), "OWN_RESOLVER=1")
+	if said, err := again.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, said)
+	}
+	return false
+}
+
+func TestCloseEndsHangingLookup(t *testing.T) {
+	if !isInOwnProcess(t) {
+		return
+	}
+	cell := chubbytest.Start(t, chubbytest.Options{})
+	var isClosed, wasCancelled atomic.Bool
+	hanging, goroutines := make(chan struct{}, 100), runtime.NumGoroutine()
+	net.DefaultResolver = &net.Resolver{PreferGo: true,
+		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			if ctx.Err() == nil {
+				hanging <- struct{}{}
+			}
+			if <-ctx.Done(); isClosed.Load() && ctx.Err() == context.Canceled {
+				wasCancelled.Store(true)
+			}
+			return nil, ctx.Err()
+		}}
+	cell.Config.Servers = append(cell.Config.Servers, "silent.test:7401")
+	c := cell.Client(t)
+	must(c.Lock(t.Context(), path))
+	<-hanging
+	isClosed.Store(true)
+	equal(t, c.Close(), nil)
+	for ctx := timeout(t, time.Minute); runtime.NumGoroutine() > goroutines; time.Sleep(time.Millisecond) {
+		if ctx.Err() != nil {
+			_ = pprof.Lookup("goroutine").WriteTo(os.Stdout, 1)
+			t.Fatal("goroutines are left")
 		}
+	}
+	equal(t, wasCancelled.Load(), true)
+}
+
+func TestNameWithUnderscoreChangesAddress(t *testing.T) {
+	if !isInOwnProcess(t) {
 		return
 	}
 	var host atomic.Int32

@@ -27,6 +27,7 @@ const (
 type search struct {
 	*session
 	besideLink bool // The link to the lost master is silent, but still open.
+	began      time.Time
 
 	targets []*target // in the order of their turns
 	results chan result
@@ -54,6 +55,7 @@ type target struct {
 	next     time.Time             // of its next regular question
 	round    int
 	err      error // of its last question
+	asked    *conn // carried its last question
 
 	// These describe the pending question, if conn is not nil.
 	conn, racer *conn
@@ -87,6 +89,7 @@ func (s *session) step(wait time.Duration) time.Duration {
 }
 
 func (h *search) run(ctx context.Context) (finding, error) {
+	h.began = time.Now()
 	h.results, h.latest, h.advertised = make(chan result), map[string]finding{}, h.members
 	if h.freeTurns = 2; h.isInCrowd() {
 		if h.freeTurns = 1; h.besideLink { // The master may only be busy.
@@ -325,6 +328,7 @@ func (h *search) open(t *target, isRacer bool) *conn {
 	}
 	before, began, isCalm := h.acceptedAt.Load(), time.Now(), h.isCalm()
 	yields, waits := h.isBusy() && t.server != h.named, isRacer && h.isInCrowd() && !h.forgotten
+	c.tried = t.asked.triedNext()
 	c.connectTimeout = func() time.Duration { return h.step(3 * time.Second) }
 	c.admit = func(ctx context.Context, isCapped bool) error {
 		now := time.Now()
@@ -346,7 +350,7 @@ func (h *search) open(t *target, isRacer bool) *conn {
 // ask sends the target's question, which stays pending at least while the lease lasts.
 func (h *search) ask(ctx context.Context, t *target, c *conn) {
 	question := t.question
-	t.since = time.Now()
+	t.since, t.asked = time.Now(), c
 	h.askers.Go(func() {
 		r := result{finding{server: c.address}, t, c}
 		r.reply, r.err = c.findMaster(ctx, question, max(h.leaseLeft(), standbyTimeout))
@@ -385,6 +389,10 @@ func (h *search) receive(r result) bool {
 	} else if f.err == nil && h.route.id != nil && !bytes.Equal(f.reply.CellId, h.route.id) {
 		f.err = fail(ErrWrongCell, "%s does not tell the id that the table of cells names", t.server)
 	}
+	if isAny(f.err, ErrWrongCell, ErrCertificate) && r.from.mayBeMisdirected(h.began) {
+		// The server is rejected, but that is no reason to give up on its name.
+		f.err = fail(errNoAnswer, "at its former address %s: %v", *r.from.ip.Load(), f.err)
+	}
 	if f.err == nil && f.reply.Self && f.reply.Epoch >= h.epoch && h.keepsName(t.server) {
 		h.standby.take(r.from)
 		return true
@@ -392,6 +400,8 @@ func (h *search) receive(r result) bool {
 		if h.standby.drop(r.from); t.hasTurn && (h.freeTurns == 0 || !h.isBusy()) {
 			h.freeTurns++
 		}
+	} else if f.reply.GetAddress() == t.server && !f.reply.Self {
+		h.standby.drop(r.from) // Another replica has taken over the master's former address.
 	}
 	if t.err = f.err; t.isReferred {
 		return false

@@ -55,7 +55,8 @@ type session struct {
 	changed    chan struct{} // is closed when link, leaseEnd or the window has changed
 	link       *link
 	id, epoch  uint64 // Only run writes these two.
-	awaitsFile bool   // calls wait for the session file
+	createdAt  time.Time
+	awaitsFile bool // calls wait for the session file
 	leaseEnd   time.Duration
 	bookmark   bookmark
 	number     uint64   // of the last change
@@ -68,6 +69,8 @@ type session struct {
 	claiming   int                // calls of Client.Claim, including their cleanup
 	trouble    string             // why there is no link
 	refused    error              // why the last link has ended
+
+	stopResolving context.CancelFunc // ends the background lookups; guarded by mu
 }
 
 func newSession(client *Client, c *cell, r route) *session {
@@ -311,6 +314,9 @@ func (s *session) serve(k *link, vain int) (*conn, error) {
 			return next, err
 		}
 	}
+	s.mu.Lock()
+	s.keepResolving(s.members)
+	s.mu.Unlock()
 	var replaced <-chan *pb.ServerEnvelope // of the KeepAlive that a probe has followed
 	for attached, immediate := false, true; ; {
 		request, sent := s.keepAlive(immediate, !attached), clock.Now()
@@ -397,6 +403,7 @@ func (s *session) create(k *link) (*conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.id, s.epoch, s.cellID = made.GetSessionId(), made.GetEpoch(), made.GetCellId()
+	s.createdAt = time.Now()
 	s.keepFile()
 	s.client.logLater(slog.LevelDebug, "chubby: new session", "session", s.id, "master", s.master)
 	return nil, nil

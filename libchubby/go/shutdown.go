@@ -54,6 +54,7 @@ func (c *Client) Close() (err error) {
 			err = errors.Join(err, <-results)
 		}
 		c.tasks.Wait()
+		names.addClients(-1)
 	})
 	return about("close", "client", err)
 }

@@ -89,6 +89,7 @@ func (u *upkeep) learn(members []string) {
 	defer u.session.mu.Unlock()
 	u.others = slices.DeleteFunc(slices.Sorted(slices.Values(members)),
 		func(server string) bool { return slices.Contains(u.linked, server) })
+	u.session.keepResolving(members)
 }
 
 // run visits one replica after the other. It closes the connections of a session that has not been
