@@ -1,9 +1,10 @@
-"""The Java client in a JVM that is slow, has a full heap, or has cached outdated addresses."""
+"""The Java client in a JVM with little CPU time, a full heap, a stepped clock, or old addresses."""
 import contextlib
 import pathlib
 import select
 import shlex
 import socket
+import struct
 import subprocess
 
 from lib import cases, java
@@ -68,6 +69,27 @@ def dead_servers():
                 server.accept()[0].close()
                 tried.append(dead.index(server))
             assert len(tried) <= 2 * len(dead), f"the order of connections was {tried}"
+
+
+@case
+def stepped_clock():
+    """a holder keeps its lock when the wall clock is set forward by more than the lease"""
+    with cells.Cell(1) as c:
+        # This shim does not change /proc/uptime, so a JVM sees its sleep as a step.
+        subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", c.path("shim.so"),
+                        f"{cells.TOP}/test/conformance/sleep_shim.c"], check=True)
+        with open(c.path("step"), "w+b", buffering=0) as step:
+            step.write(struct.pack("q", 0))
+            env = dict(c.env, LD_PRELOAD=c.path("shim.so"), SLEEP_SHIM_FILE=step.name,
+                       LEASE_MS="50000", CHUBBY_TIMEOUT=str(3 * cases.HANG_S))
+            with subprocess.Popen(java.command("chubby.programs.Driver"), stdin=subprocess.PIPE,
+                                  stdout=subprocess.PIPE, env=env, text=True) as driver:
+                print("lock a /ls/local/job", file=driver.stdin, flush=True)
+                assert "granted" in driver.stdout.readline() + driver.stdout.readline()
+                step.seek(0)
+                step.write(struct.pack("q", 55))
+                print("held a", file=driver.stdin, flush=True)
+                assert (said := driver.stdout.readline()) == "a held true\n", said
 
 
 @case

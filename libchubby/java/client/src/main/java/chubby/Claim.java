@@ -12,20 +12,17 @@ public final class Claim {
     private final String path;
     private final String id;
     private final Wire.Grant grant;
-    private final long endMs;
-    private final long endUnixMs;
+    private final Moment end;
     private final boolean wasAlreadyHeld;
 
     /** Counts from the sending of the request, and allows both clocks to be wrong by 1 %. */
-    Claim(String path, String id, Wire.ClaimReply reply, long sentMs, long sentUnixMs,
-            boolean wasAlreadyHeld) {
+    Claim(String path, String id, Wire.ClaimReply reply, Moment sent, boolean wasAlreadyHeld) {
         long lastsMs = ((long) reply.getHeldMs() + reply.getLeftMs()) * 98 / 100;
         this.path = path;
         this.id = id;
         this.wasAlreadyHeld = wasAlreadyHeld;
         grant = reply.getGrant();
-        endMs = sentMs + lastsMs;
-        endUnixMs = sentUnixMs + lastsMs;
+        end = sent.plus(lastsMs);
     }
 
     /**
@@ -80,9 +77,7 @@ public final class Claim {
      * @return the time, which is never negative
      */
     public Duration remaining() {
-        // The monotonic clock stops during system suspend, so the wall clock counts too.
-        return Duration.ofMillis(Math.max(0,
-                Math.min(endMs - Deadline.nowMs(), endUnixMs - System.currentTimeMillis())));
+        return Duration.ofMillis(Math.max(0, end.leftMs()));
     }
 
     /**

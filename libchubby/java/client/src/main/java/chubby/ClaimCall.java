@@ -26,8 +26,7 @@ final class ClaimCall {
     private final String path;
     private final String id;
     private volatile int sendings;
-    private long sentMs;
-    private long sentUnixMs;
+    private Moment sent;
     private boolean isAbandoned;
     /** The caller, who chose the id, has returned without the lock. */
     private boolean hasLeft;
@@ -255,12 +254,11 @@ final class ClaimCall {
 
     private void noteSending() {
         sendings++;
-        sentMs = Deadline.nowMs();
-        sentUnixMs = System.currentTimeMillis();
+        sent = Moment.now();
     }
 
     private Claim granted(Wire.ClaimReply reply, boolean wasHeld) {
-        return new Claim(path, id, reply, sentMs, sentUnixMs, wasHeld && sendings == 1);
+        return new Claim(path, id, reply, sent, wasHeld && sendings == 1);
     }
 
     private Wire.ServerEnvelope ask(Request request, Deadline deadline)

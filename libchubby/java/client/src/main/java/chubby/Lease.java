@@ -1,6 +1,6 @@
 package chubby;
 
-import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * One uninterrupted period of a session's lease. A lock is held only within one such period.
@@ -9,42 +9,32 @@ import java.util.concurrent.atomic.AtomicLong;
  * ends it atomically, so a concurrent renewal cannot revive a lock that was reported as lost.
  */
 final class Lease {
-    private static final long OVER = Long.MIN_VALUE;
+    private final AtomicReference<Moment> end;
 
-    private final AtomicLong endMs;
-    private volatile long endUnixMs;
-
-    Lease(long endMs, long endUnixMs) {
-        this.endMs = new AtomicLong(endMs);
-        this.endUnixMs = endUnixMs;
+    /** With null, the lease has already expired. */
+    Lease(Moment end) {
+        this.end = new AtomicReference<>(end);
     }
 
-    /**
-     * Returns the remaining time, or 0 from its expiry on. The monotonic clock stands still while
-     * the machine sleeps, so the wall clock counts too.
-     */
+    /** Returns the remaining time, or 0 from its expiry on. */
     long leftMs() {
-        for (long end = endMs.get(); end != OVER; end = endMs.get()) {
-            long leftMs = Math.min(end - Deadline.nowMs(), endUnixMs - System.currentTimeMillis());
+        for (Moment known = end.get(); known != null; known = end.get()) {
+            long leftMs = known.leftMs();
             if (leftMs > 0) {
                 return leftMs;
             }
-            endMs.compareAndSet(end, OVER);
+            end.compareAndSet(known, null);
         }
         return 0;
     }
 
     /** Returns false if the lease has expired. Only the owner calls this. */
-    boolean extend(long newEndMs, long newEndUnixMs) {
-        long end = endMs.get();
-        if (leftMs() == 0) {
-            return false;
-        }
-        endUnixMs = newEndUnixMs;
-        return endMs.compareAndSet(end, newEndMs);
+    boolean extend(Moment newEnd) {
+        Moment known = end.get();
+        return leftMs() > 0 && end.compareAndSet(known, newEnd);
     }
 
     void end() {
-        endMs.set(OVER);
+        end.set(null);
     }
 }

@@ -51,8 +51,8 @@ final class Preload {
                 "OfferRequest");
         initialize(Preload.class.getPackageName() + ".",
                 "Acquisition", "Change$Kind", "ChubbyException$1", "ConnectionState",
-                "ErrorCode", "FencedLock", "HostLookup", "Job", "LockEvent$Kind", "LockOptions",
-                "LossInterrupt", "Search$1", "SessionFile", "Watch$1");
+                "ErrorCode", "FencedLock", "HostLookup", "Job", "LockEvent$Kind",
+                "LockOptions", "LossInterrupt", "Search$1", "SessionFile", "Uptime", "Watch$1");
         initialize(Any.class.getPackageName() + ".",
                 "Any", "LongArrayList", "UnknownFieldSet$Field");
         initialize(Status.class.getPackageName() + ".internal.",

@@ -65,7 +65,7 @@ final class Session extends Recoverable {
     /** When connecting last made progress, or the master last answered a probe. */
     long progressMs;
     /** Replaced by the first renewal after an expiry. */
-    volatile Lease lease = new Lease(0, 0);
+    volatile Lease lease = new Lease(null);
 
     private final long leaseMs;
     private volatile long id;
@@ -250,12 +250,13 @@ final class Session extends Recoverable {
     }
 
     /** The factor allows both clocks to be wrong by 1 %. */
-    private void renew(long sentMs, long sentUnixMs, long lastsMs) {
+    private void renew(Moment sent, long lastsMs) {
+        long sentMs = sent.monotonicMs();
         overdueMs = sentMs + renewalIntervalMs(leaseMs) + SILENCE_MS;
-        long safeMs = lastsMs * 98 / 100;
-        if (!lease.extend(sentMs + safeMs, sentUnixMs + safeMs)) {
+        Moment end = sent.plus(lastsMs * 98 / 100);
+        if (!lease.extend(end)) {
             checkLease();
-            lease = new Lease(sentMs + safeMs, sentUnixMs + safeMs);
+            lease = new Lease(end);
         }
         boolean wasSafe = isSafe && isReady;
         boolean hasReturned = isSafe && !isReady;
@@ -318,8 +319,7 @@ final class Session extends Recoverable {
     }
 
     private void create() {
-        long sentMs = Deadline.nowMs();
-        long sentUnixMs = System.currentTimeMillis();
+        Moment sent = Moment.now();
         CompletableFuture<Void> answered = new CompletableFuture<>();
         schedule(PROBE_INTERVAL_MS, () -> probeUntil(answered));
         link.send(ClientEnvelope.newBuilder().setCreateSession(Wire.CreateSessionRequest
@@ -338,7 +338,7 @@ final class Session extends Recoverable {
                     returnWithinMs = reply.getReturnWithinMs();
                     cell.wasReached = true;
                     keepFile();
-                    renew(sentMs, sentUnixMs, reply.getLeaseMs());
+                    renew(sent, reply.getLeaseMs());
                 });
     }
 
@@ -377,8 +377,7 @@ final class Session extends Recoverable {
     }
 
     private void keepAlive() {
-        long sentMs = Deadline.nowMs();
-        long sentUnixMs = System.currentTimeMillis();
+        Moment sent = Moment.now();
         Wire.KeepAliveRequest.Builder request = Wire.KeepAliveRequest.newBuilder()
                 .setHeader(header()).setImmediate(true).setCellId(cellId);
         if (!isReady) {
@@ -400,7 +399,7 @@ final class Session extends Recoverable {
             epoch = reply.getEpoch();
             returnWithinMs = reply.getReturnWithinMs();
             reply.getEventsList().forEach(this::heard);
-            renew(sentMs, sentUnixMs, (long) reply.getHeldMs() + reply.getLeftMs());
+            renew(sent, (long) reply.getHeldMs() + reply.getLeftMs());
         });
     }
 

@@ -31,7 +31,8 @@ public final class TestLock {
             handle.lockPath = path;
             handle.grant = Wire.Grant.newBuilder().setFencingToken(token)
                     .setSequencer(ByteString.copyFromUtf8("test:" + token + ":" + path)).build();
-            handle.holdUnder(new Lease(Long.MAX_VALUE, Long.MAX_VALUE));
+            handle.holdUnder(
+                    new Lease(new Moment(Long.MAX_VALUE, Long.MAX_VALUE, Uptime.UNKNOWN)));
             return new FencedLock(handle, path);
         });
     }

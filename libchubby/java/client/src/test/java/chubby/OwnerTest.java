@@ -103,11 +103,11 @@ class OwnerTest {
 
     @Test
     void aRenewalDoesNotReviveAnExpiredLease() {
-        long laterMs = Deadline.nowMs() + HANG.toMillis();
-        long laterUnixMs = System.currentTimeMillis() + HANG.toMillis();
-        assertTrue(new Lease(laterMs, laterUnixMs).extend(laterMs + 1, laterUnixMs + 1));
-        for (Lease expired : List.of(new Lease(0, laterUnixMs), new Lease(laterMs, 0))) {
-            assertFalse(expired.extend(laterMs, laterUnixMs));
+        Moment later = Moment.now().plus(HANG.toMillis());
+        assertTrue(new Lease(later).extend(later.plus(1)));
+        for (Lease expired : List.of(new Lease(new Moment(0, later.unixMs(), later.uptimeMs())),
+                new Lease(new Moment(later.monotonicMs(), 0, later.uptimeMs())))) {
+            assertFalse(expired.extend(later));
             assertEquals(0, expired.leftMs());
         }
     }
