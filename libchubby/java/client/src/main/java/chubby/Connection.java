@@ -5,8 +5,11 @@ import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
+import io.grpc.netty.shaded.io.netty.channel.ChannelDuplexHandler;
 import io.grpc.netty.shaded.io.netty.channel.ChannelException;
+import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
+import io.grpc.netty.shaded.io.netty.channel.ChannelPromise;
 import io.grpc.netty.shaded.io.netty.channel.epoll.Epoll;
 import io.grpc.netty.shaded.io.netty.channel.epoll.EpollChannelOption;
 import io.grpc.netty.shaded.io.netty.channel.epoll.EpollDomainSocketChannel;
@@ -15,6 +18,7 @@ import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioDomainSocketChannel;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.grpc.netty.shaded.io.netty.channel.unix.DomainSocketAddress;
 import io.grpc.netty.shaded.io.netty.channel.unix.IntegerUnixChannelOption;
+import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import java.net.SocketAddress;
 import java.net.UnixDomainSocketAddress;
 import java.nio.file.Path;
@@ -41,11 +45,41 @@ final class Connection {
 
     private final EventLoop loop;
     private final int earlierFailures;
+    private final int handshakeMs;
     private volatile Channel socket;
+    private volatile boolean hasResponded;
+
+    /** Watches a socket until the server's first bytes arrive. */
+    private final class Greeting extends ChannelDuplexHandler {
+        /**
+         * gRPC has no setting for Netty's handshake timeout of 10 seconds. Netty starts that timer
+         * right after it has written the first message of the handshake.
+         */
+        @Override
+        public void write(ChannelHandlerContext context, Object message, ChannelPromise promise) {
+            SslHandler tls = context.pipeline().get(SslHandler.class);
+            if (tls != null) {
+                tls.setHandshakeTimeoutMillis(handshakeMs);
+            }
+            context.write(message, promise);
+        }
+
+        @Override
+        public void channelRead(ChannelHandlerContext context, Object message) {
+            hasResponded = true;
+            context.pipeline().remove(this);
+            context.fireChannelRead(message);
+        }
+    }
 
     /** The server's certificate must name the host in {@code address}, whatever the target is. */
     Connection(EventLoop loop, String address, SocketAddress target, Path tls) {
+        this(loop, address, target, tls, Standbys.GREETING_MS);
+    }
+
+    Connection(EventLoop loop, String address, SocketAddress target, Path tls, int handshakeMs) {
         this.loop = loop;
+        this.handshakeMs = handshakeMs;
         earlierFailures = loop.failures;
         boolean isUnix = target instanceof UnixDomainSocketAddress;
         boolean isIrregular = isUnix || ServerNameCheck.isNeededFor(Route.hostOf(address));
@@ -69,6 +103,7 @@ final class Connection {
     private Channel openSocket(boolean isUnix) {
         socket = !isUnix ? tcpSocket() : Epoll.isAvailable() ? new EpollDomainSocketChannel()
                 : new NioDomainSocketChannel();
+        socket.pipeline().addFirst(new Greeting());
         return socket;
     }
 
@@ -100,6 +135,11 @@ final class Connection {
     boolean isEstablished() {
         Channel open = socket;
         return open != null && open.isActive();
+    }
+
+    /** Tells whether the server's process has sent anything. */
+    boolean hasResponded() {
+        return hasResponded;
     }
 
     boolean isIntact() {

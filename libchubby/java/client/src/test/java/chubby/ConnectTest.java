@@ -12,6 +12,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import chubby.internal.Wire;
 import chubby.testing.DevCell;
 import com.sun.management.ThreadMXBean;
+import io.grpc.CallOptions;
+import io.grpc.ClientCall;
+import io.grpc.Metadata;
+import io.grpc.Status;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.net.DatagramPacket;
@@ -28,6 +32,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
@@ -300,6 +305,28 @@ class ConnectTest {
             loop.release();
         }
         assertTrue(least < 700_000, least + " bytes were allocated");
+    }
+
+    @Test
+    void theClientsHandshakeLimitReplacesNettys() throws Exception {
+        EventLoop loop = EventLoop.acquire();
+        try (ServerSocket frozen = new ServerSocket(0, 9, InetAddress.getLoopbackAddress())) {
+            Connection connection = new Connection(loop, "127.0.0.1:1",
+                    frozen.getLocalSocketAddress(), certificates(), 123);
+            CompletableFuture<Status> ended = new CompletableFuture<>();
+            connection.channel.newCall(Link.SESSIONS, CallOptions.DEFAULT)
+                    .start(new ClientCall.Listener<>() {
+                        @Override
+                        public void onClose(Status status, Metadata trailers) {
+                            ended.complete(status);
+                        }
+                    }, new Metadata());
+            String why = ended.get().toString();
+            connection.channel.shutdownNow();
+            assertTrue(why.contains("timed out after 123ms"), why);
+        } finally {
+            loop.release();
+        }
     }
 
     @Test
