@@ -8,97 +8,90 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * The socket addresses of one server. Its name is resolved in the background, and the last answer
- * is kept, so a failure of DNS does not use up the lease. It belongs to the owner.
+ * The socket addresses of one server, in the order in which this client tries them. Those of a host
+ * name come from the {@link HostTable}. It belongs to the owner.
  */
-final class Endpoint extends Recoverable {
-    private static final int REFRESH_MAX_MS = 1000;
-    /** How long a connection waits for a lookup if an earlier answer is known. */
-    private static final int PATIENCE_MS = 200;
-    private static final int FIRST_PATIENCE_MS = 5000;
-    private static final int TARGETS_MAX = 64;
+final class Endpoint {
+    /**
+     * How long a connection waits for a lookup before it uses the remembered addresses, and for one
+     * address before the next is tried too.
+     */
+    static final int DELAY_MS = 250;
+    /** An answer counts as fresh for this long, because {@link HostLookup} has few spellings. */
+    static final int FRESH_MAX_MS = 1000;
 
     private final Cell cell;
     private final String address;
-    private final boolean isName;
-    /** The next connection goes to the first of these. */
+    /** Null unless the address has a host name. */
+    private final String host;
+    private final Runnable wake;
+    private List<InetAddress> learned = List.of();
     private List<SocketAddress> targets = List.of();
-    private boolean isResolving;
-    private long refreshAtMs;
-    private long waitUntilMs;
 
     Endpoint(Cell cell, String address) {
         this.cell = cell;
         this.address = address;
-        boolean isUnix = address.startsWith("unix:");
-        boolean isTcp = !isUnix && Route.isAddress(address);
-        isName = isTcp && !HostLookup.isLiteral(Route.hostOf(address))
-                && !address.startsWith("[");
-        if (isUnix) {
+        host = hostName(address);
+        wake = cell::wake;
+        if (address.startsWith("unix:")) {
             targets = List.of(UnixDomainSocketAddress.of(address.substring("unix:".length())));
-        } else if (isTcp && !isName) {
+        } else if (host == null && Route.isAddress(address)) {
             learn(HostLookup.cached(Route.hostOf(address)));
         }
     }
 
-    /** Starts a lookup unless there was a recent one. The search is woken when it ends. */
-    void refresh(long nowMs) {
-        if (isName && !isResolving && nowMs >= refreshAtMs) {
-            boolean isFirst = refreshAtMs == 0;
-            cell.threads.run(() -> resolve(isFirst));
-            isResolving = true;
-            waitUntilMs = nowMs + (targets.isEmpty() ? FIRST_PATIENCE_MS : PATIENCE_MS);
+    /** Returns null if the address needs no lookup. */
+    static String hostName(String address) {
+        return address.startsWith("unix:") || address.startsWith("[") || !Route.isAddress(address)
+                || HostLookup.isLiteral(Route.hostOf(address)) ? null : Route.hostOf(address);
+    }
+
+    /**
+     * Starts a lookup unless the last one is fresh. The search is woken when it ends. Returns the
+     * time at which it counts as late, or -1 if no lookup is in flight.
+     */
+    long lookUp() {
+        long beganMs = host == null ? -1 : HostTable.shared.entry(host)
+                .lookUp(Math.min(FRESH_MAX_MS, cell.settings.lease.toMillis() / 12), wake);
+        return beganMs < 0 ? -1 : beganMs + DELAY_MS;
+    }
+
+    List<SocketAddress> targets() {
+        if (host != null) {
+            learn(HostTable.shared.entry(host).addresses());
         }
+        return targets;
     }
 
-    /** Returns the time until which a connection should wait for the running lookup. */
-    long readyAtMs() {
-        return isResolving ? waitUntilMs : 0;
-    }
-
-    /** Returns null if no address is known. */
+    /** Returns the address for the next connection, or null if none is known. */
     SocketAddress target() {
-        return targets.isEmpty() ? null : targets.get(0);
+        return targets().isEmpty() ? null : targets.get(0);
     }
 
-    boolean has(SocketAddress target) {
-        return targets.contains(target);
+    /** Tells whether another server may have taken over this address, for all that DNS has said. */
+    boolean isInDoubt(SocketAddress target, long sinceMs) {
+        return host != null && target instanceof InetSocketAddress inet
+                && !HostTable.shared.entry(host).confirms(inet.getAddress(), sinceMs);
     }
 
     /** Lets the other addresses go first. */
     void failed(SocketAddress target) {
-        if (target.equals(target())) {
-            targets = Stream.concat(targets.stream().skip(1), Stream.of(target)).toList();
+        if (targets.contains(target)) {
+            targets = Stream.concat(targets.stream().filter(other -> !other.equals(target)),
+                    Stream.of(target)).toList();
         }
-    }
-
-    private void resolve(boolean isFirst) {
-        try {
-            String host = Route.hostOf(address);
-            List<InetAddress> found = isFirst ? HostLookup.cached(host) : HostLookup.current(host);
-            cell.run(() -> learn(found));
-        } finally {
-            cell.owner.advance(this);
-        }
-    }
-
-    /** Ends a lookup, however it went. */
-    @Override
-    void recover() {
-        isResolving = false;
-        refreshAtMs = Deadline.nowMs()
-                + Math.min(REFRESH_MAX_MS, cell.settings.lease.toMillis() / 12);
-        cell.wake();
     }
 
     /** New addresses go first, and the others keep their order. */
     private void learn(List<InetAddress> found) {
-        int port = Integer.parseInt(address.substring(address.lastIndexOf(':') + 1));
-        List<SocketAddress> current = found.stream().distinct().limit(TARGETS_MAX)
-                .<SocketAddress>map(ip -> new InetSocketAddress(ip, port)).toList();
-        if (!current.isEmpty()) {
-            targets = Stream.concat(current.stream().filter(target -> !has(target)),
-                    targets.stream().filter(current::contains)).toList();
+        if (found.isEmpty() || found.equals(learned)) {
+            return;
         }
+        int port = Integer.parseInt(address.substring(address.lastIndexOf(':') + 1));
+        List<SocketAddress> current =
+                found.stream().<SocketAddress>map(ip -> new InetSocketAddress(ip, port)).toList();
+        targets = Stream.concat(current.stream().filter(target -> !targets.contains(target)),
+                targets.stream().filter(current::contains)).toList();
+        learned = found;
     }
 }

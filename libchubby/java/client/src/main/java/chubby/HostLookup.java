@@ -8,14 +8,15 @@ import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.Security;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.Hashtable;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.naming.Context;
@@ -36,16 +37,25 @@ import javax.naming.directory.InitialDirContext;
  *   <li>A direct DNS query, because a name such as {@code n1} soon runs out of spellings.
  *   <li>The JVM's resolver with the name as given, which may answer from its cache.
  * </ol>
+ *
+ * <p>The first lookup of a name uses only the last source, which is the cheapest. An instance
+ * serves one name, and one thread at a time.
  */
-final class HostLookup {
+final class HostLookup implements Supplier<List<InetAddress>> {
     private static final Pattern LITERAL = Pattern.compile(
             "((25[0-5]|2[0-4]\\d|1?\\d?\\d)(\\.(?!$)|$)){4}|\\[?\\p{XDigit}*:.*");
-    /** These limits bound what is added to a cache that never expires. */
+    /** This bounds what is added to a cache that never expires. */
     private static final int SPELLINGS_MAX = 4096;
-    private static final int HOSTS_MAX = 1024;
-    private static final Map<String, Long> LOOKUPS = new ConcurrentHashMap<>();
 
-    private HostLookup() {
+    private final String host;
+    private int spellings;
+    private long spelledMs;
+    /** What the JVM last said about the name as given, or null before the first lookup. */
+    private List<InetAddress> lastCached;
+    private boolean hasBypassedCache;
+
+    HostLookup(String host) {
+        this.host = host;
     }
 
     static boolean isLiteral(String host) {
@@ -68,27 +78,58 @@ final class HostLookup {
         }
     }
 
-    static List<InetAddress> current(String host) {
+    /** Returns an empty list if there is no answer. */
+    @Override
+    public List<InetAddress> get() {
+        List<InetAddress> found = lastCached == null ? List.of() : current();
+        if (!found.isEmpty()) {
+            hasBypassedCache = true;
+            return found;
+        }
+        List<InetAddress> before = lastCached;
+        found = cached(host);
+        lastCached = found;
+        // While DNS fails, an old answer from the cache must not replace a newer one.
+        return hasBypassedCache && found.equals(before) ? List.of() : found;
+    }
+
+    private List<InetAddress> current() {
         // With this property, the JVM uses no other source.
         String onlyFile = System.getProperty("jdk.net.hosts.file");
         List<InetAddress> found = parse(lines(onlyFile != null ? onlyFile : "/etc/hosts",
                 words -> words.stream().skip(1).anyMatch(host::equalsIgnoreCase))
                 .stream().map(words -> words.get(0)));
         if (found.isEmpty() && onlyFile == null) {
-            String spelling = unusedSpelling(host);
-            found = spelling != null ? cached(spelling) : found;
+            String spelling = unusedSpelling();
+            if (spelling != null) {
+                found = cached(spelling);
+                spellings++;
+                spelledMs = Deadline.nowMs();
+            }
             found = found.isEmpty() ? queryDns(host) : found;
         }
-        return found.isEmpty() ? cached(host) : found;
+        return found;
     }
 
-    /** Returns null if there is none left. */
-    private static String unusedSpelling(String host) {
-        if (LOOKUPS.size() >= HOSTS_MAX && !LOOKUPS.containsKey(host)) {
-            return null;
+    /** Returns null if the JVM's cache may have all of them. */
+    private String unusedSpelling() {
+        if (spelling(spellings + 1) == null && Deadline.nowMs() - spelledMs > cacheTimeMs()) {
+            spellings = 0;
         }
-        long number = LOOKUPS.merge(host, 1L, Long::sum);
-        long bits = number;
+        return spelling(spellings + 1);
+    }
+
+    /** Returns how long the JVM caches an answer, or Long.MAX_VALUE if that may be forever. */
+    private static long cacheTimeMs() {
+        String seconds = Security.getProperty("networkaddress.cache.ttl");
+        seconds = seconds != null ? seconds : System.getProperty("sun.net.inetaddr.ttl",
+                System.getProperty("java.security.manager") == null ? "30" : "-1");
+        return seconds.matches("\\d{1,9}") ? 1000 * Long.parseLong(seconds) : Long.MAX_VALUE;
+    }
+
+    /** Returns null if the name has no spelling with this number. */
+    private String spelling(int number) {
+        int bits = number;
         char[] spelling = host.toCharArray();
         for (int i = 0; i < spelling.length; i++) {
             if (Character.isLetter(spelling[i])) {

@@ -128,6 +128,10 @@ final class Link extends Recoverable {
         return heardMs != NEVER;
     }
 
+    boolean hasResponded() {
+        return connection.hasResponded();
+    }
+
     boolean isEstablished() {
         return connection.isEstablished();
     }

@@ -51,7 +51,7 @@ final class Preload {
                 "OfferRequest");
         initialize(Preload.class.getPackageName() + ".",
                 "Acquisition", "Change$Kind", "ChubbyException$1", "ConnectionState",
-                "ErrorCode", "FencedLock", "HostLookup", "Job", "LockEvent$Kind",
+                "ErrorCode", "FencedLock", "HostLookup", "HostTable", "Job", "LockEvent$Kind",
                 "LockOptions", "LossInterrupt", "Search$1", "SessionFile", "Uptime", "Watch$1");
         initialize(Any.class.getPackageName() + ".",
                 "Any", "LongArrayList", "UnknownFieldSet$Field");

@@ -56,6 +56,7 @@ final class Search extends Recoverable {
         /** Precedes the link while the server seems to be unreachable. */
         PathCheck check;
         SocketAddress target;
+        final AddressRace race = new AddressRace();
         long openedMs;
         /** Completes when an unanswered TCP connect is to be repeated. */
         Future<?> connectTimeout = CompletableFuture.completedFuture(null);
@@ -252,9 +253,17 @@ final class Search extends Recoverable {
      * longer than the backoff, so in a fixed order, retries of dead servers would starve the rest.
      */
     private long attend(Server server, long now) {
-        Endpoint endpoint = followName(server, now);
-        if (server.link == null && now < endpoint.readyAtMs()) {
-            return endpoint.readyAtMs();
+        Endpoint endpoint = cell.endpoint(server.address);
+        long lateMs = endpoint.lookUp();
+        followName(server, endpoint, now);
+        if (server.link == null && lateMs >= 0 && endpoint.target() == null) {
+            session.troubles.putIfAbsent(server.address, "DNS has not answered yet");
+            return Long.MAX_VALUE;
+        } else if (server.link == null && now < lateMs && !server.race.hasBegun()) {
+            return lateMs;
+        } else if (server.link != null && server.race.isNextDue(server.link, endpoint)) {
+            server.race.keep(server.link);
+            passOver(server);
         }
         if (server.check != null && server.check.failure != null) {
             ended(server, Link.error(Wire.Code.UNAVAILABLE, server.check.failure.toString()));
@@ -270,6 +279,7 @@ final class Search extends Recoverable {
             next = next == null || server.dueMs < next.dueMs ? server : next;
         } else if (server.dueMs <= now && needsRedial(server)) {
             hangUp(server);
+            endpoint.failed(server.target);
         } else if (server.dueMs <= now) {
             ask(server);
         }
@@ -352,12 +362,18 @@ final class Search extends Recoverable {
 
     /** Tells whether the address may be a load balancer that is the only way to the master. */
     private boolean needsRedial(Server server) {
-        if (!given.contains(server) || advertised.isEmpty() || advertised.contains(server.address)
+        boolean isWholeList = given.size() == 1 && hasSeveralAddresses(server);
+        if (!given.contains(server) || advertised.isEmpty() && !isWholeList
+                || advertised.contains(server.address)
                 || server.address.startsWith("unix:") || server.refusal != null || master != null) {
             return false;
         }
         return server.named != null ? !server.named.acceptsConnections()
                 : count(other -> advertised.contains(other.address) && other.isConnected()) == 0;
+    }
+
+    private boolean hasSeveralAddresses(Server server) {
+        return cell.endpoint(server.address).targets().size() > 1;
     }
 
     /** A master that steps down leaves a standby connection, which beats a pending handshake. */
@@ -406,31 +422,72 @@ final class Search extends Recoverable {
         return now;
     }
 
-    /** If two connections to a server are racing, this closes the loser. */
+    /** If several connections to a server are racing, this closes the losers. */
     private void endRace(Server server, Link winner) {
-        if (server.silent != null && server.silent == winner) {
+        if (winner != null && (server.silent == winner || server.race.take(winner))) {
             hangUp(server);
-            server.link = winner;
-            server.target = winner.target;
-            winner.onEnd = why -> ended(server, why);
-        } else if (server.silent != null) {
+            resume(server, winner);
+        }
+        if (server.silent != null && server.silent != winner) {
             server.silent.close();
         }
         server.silent = null;
+        server.race.end();
     }
 
-    /** Keeps resolving a server's name, and leaves an IP address that it no longer has. */
-    private Endpoint followName(Server server, long now) {
-        Endpoint endpoint = cell.endpoint(server.address);
-        endpoint.refresh(now);
+    private void resume(Server server, Link link) {
+        server.link = link;
+        server.target = link.target;
+        link.onEnd = why -> ended(server, why);
+    }
+
+    /** Makes the next address of a server due at once. */
+    private void passOver(Server server) {
+        cell.endpoint(server.address).failed(server.target);
+        server.link = null;
+        server.isAsked = false;
+        server.dueMs = Deadline.nowMs();
+        session.wake();
+    }
+
+    /** A server has failed only when all of its addresses have. */
+    private void attemptEnded(Server server, Wire.Error why) {
+        Wire.Error worst = server.race.failed(discount(server, why));
+        if (server.race.hasBegun() && server.race.untried(cell.endpoint(server.address)) != null) {
+            passOver(server);
+            return;
+        }
+        Link earlier = server.race.takeLatest();
+        if (earlier == null) {
+            ended(server, worst);
+            return;
+        }
+        resume(server, earlier);
+        earlier.onEnd = next -> attemptEnded(server, next);
+        server.isAsked = true;
+        server.dueMs = Deadline.nowMs() + session.withinLease(QUESTION_MS + ANSWER_MS, 2);
+    }
+
+    /** A server that has taken over an old address is no reason to give up on the name. */
+    private Wire.Error discount(Server server, Wire.Error why) {
+        long sinceMs = session.exists() ? beganMs : beganMs - Endpoint.FRESH_MAX_MS;
+        boolean isRefusal = why.getCode() == Wire.Code.WRONG_CELL
+                || why.getCode() == Wire.Code.UNAUTHENTICATED
+                || why.getCode() == Wire.Code.PERMISSION_DENIED;
+        return isRefusal && cell.endpoint(server.address).isInDoubt(server.target, sinceMs)
+                ? Link.error(Wire.Code.UNAVAILABLE, "at its former address: " + why.getMessage())
+                : why;
+    }
+
+    /** Leaves an IP address that the server's name no longer has. */
+    private void followName(Server server, Endpoint endpoint, long now) {
         if ((server.link != null || server.check != null) && !server.wasRedirected
-                && !endpoint.has(server.target)) {
+                && !endpoint.targets().contains(server.target)) {
             hangUp(server);
             server.wasRedirected = true;
             server.isAsked = false;
             server.dueMs = now;
         }
-        return endpoint;
     }
 
     /**
@@ -485,7 +542,8 @@ final class Search extends Recoverable {
         Link link;
         try {
             Preload.once();
-            link = new Link(cell, server.address, target, route.tls(), why -> ended(server, why));
+            link = new Link(cell, server.address, target, route.tls(),
+                    why -> attemptEnded(server, why));
         } catch (ChubbyException e) {
             cell.run(() -> {
                 cell.isLoadingGrpc = false;
@@ -503,7 +561,8 @@ final class Search extends Recoverable {
 
     /** Tells whether a new link would probably fail, or would start a needless handshake. */
     private boolean needsCheck(Server server) {
-        if (!session.isInCrowd() || server.check != null || server.address.startsWith("unix:")) {
+        if (!session.isInCrowd() || server.check != null || server.race.hasBegun()
+                || server.address.startsWith("unix:")) {
             return false;
         }
         // At a round-robin balancer, each check would skip a replica.
@@ -520,11 +579,12 @@ final class Search extends Recoverable {
         }
         boolean needsCheck = needsCheck(server);
         server.check = null;
-        server.target = cell.endpoint(server.address).target();
+        Endpoint endpoint = cell.endpoint(server.address);
+        server.target = needsCheck ? endpoint.target() : server.race.begin(endpoint);
         if (server.target == null) {
             ended(server, Link.error(Wire.Code.UNAVAILABLE, "cannot resolve the host name"));
         } else if (needsCheck) {
-            server.check = new PathCheck(cell, server.target);
+            server.check = new PathCheck(cell, endpoint.targets());
             limitConnect(server);
             return null;
         } else {
@@ -548,9 +608,13 @@ final class Search extends Recoverable {
             session.progressMs = Deadline.nowMs();
             session.connectBy = Deadline.after(cell.settings.connectTimeout);
         }
-        if (server.isAsked) {
+        if (server.isAsked && server.link == null) {
             server.link = link;
             server.openedMs = Deadline.nowMs();
+            if (Endpoint.hostName(server.address) != null) {
+                server.race.headStart =
+                        cell.threads.loop().after(Endpoint.DELAY_MS, session::wake);
+            }
             limitConnect(server);
             ask(server);
         } else {
@@ -574,6 +638,7 @@ final class Search extends Recoverable {
 
     private static void hangUp(Server server) {
         server.isUnproven = false;
+        server.race.end();
         if (server.check != null) {
             server.check.close();
             server.check = null;
@@ -602,7 +667,8 @@ final class Search extends Recoverable {
         note(server, why, false);
     }
 
-    private void note(Server server, Wire.Error trouble, boolean isOwn) {
+    private void note(Server server, Wire.Error why, boolean isOwn) {
+        Wire.Error trouble = discount(server, why);
         pause(server, Math.max(AGAIN_MS << Math.min(server.attempts++ / 4, 4),
                 isCalmCrowd() ? Math.max(1000, Math.min(session.returnWithinMs, QUEUE_MS)) : 0));
         server.isAsked = false;
@@ -664,6 +730,10 @@ final class Search extends Recoverable {
                             named.attempts == 0 ? DUE_FIRST : Deadline.nowMs() + AGAIN_MS);
                 }
             }
+        }
+        if (!server.isOwn && server != master && hasSeveralAddresses(server)) {
+            hangUp(server);
+            cell.endpoint(server.address).failed(server.target);
         }
     }
 

@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
@@ -19,6 +20,7 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /**
  * A session: its link to the master, and its lease. Its state belongs to the {@link Owner}. The
@@ -93,6 +95,8 @@ final class Session extends Recoverable {
     private boolean isSafe;
     private Owner.Timer nextStep;
     private Owner.Timer leaseTimer;
+    private Owner.Timer lookupTimer;
+    private long createdMs;
     private volatile Thread thread;
     private volatile boolean hasNews;
 
@@ -339,6 +343,8 @@ final class Session extends Recoverable {
                     cell.wasReached = true;
                     keepFile();
                     renew(sent, reply.getLeaseMs());
+                    createdMs = Deadline.nowMs();
+                    keepResolving();
                 });
     }
 
@@ -483,10 +489,29 @@ final class Session extends Recoverable {
         vainLinks++;
         if (exists()) {
             keepAlive();
+            keepResolving();
         } else {
             cellId = reply.getCellId();
             create();
         }
+    }
+
+    /** Resolves the configured servers and the members in the background: see HostTable. */
+    private void keepResolving() {
+        cell.owner.cancel(lookupTimer);
+        List<String> hosts = Stream.concat(cell.route.servers().stream(), members.stream())
+                .map(Endpoint::hostName).filter(Objects::nonNull).toList();
+        if (hosts.isEmpty() || ended != null) {
+            return;
+        }
+        long waitMs = createdMs + HostTable.RESOLVE_AFTER_MS - Deadline.nowMs();
+        if (waitMs <= 0) {
+            waitMs = HostTable.RESOLVE_INTERVAL_MS;
+            for (String host : hosts) {
+                waitMs = Math.min(waitMs, HostTable.shared.entry(host).refresh());
+            }
+        }
+        lookupTimer = cell.owner.later(waitMs, this::keepResolving);
     }
 
     void dropLink(Wire.Error why) {
@@ -571,6 +596,7 @@ final class Session extends Recoverable {
         closeLink();
         standbys.close();
         cell.owner.cancel(leaseTimer);
+        cell.owner.cancel(lookupTimer);
         new ArrayList<>(handles.values()).forEach(handle -> handle.lose(ended.getMessage()));
         calls.failAll(ended);
     }

@@ -23,7 +23,6 @@ final class Standbys {
     private static final int PERIOD_MAX_MS = 300_000;
     /** A connection is tested after this long without a message from its server. */
     private static final int TEST_MS = 30_000;
-    private static final int LOOKUP_MS = 200;
 
     private record Wanted(String address, SocketAddress target) {
     }
@@ -89,7 +88,7 @@ final class Standbys {
             turn = (turn + 1) % Integer.MAX_VALUE;
             plan(0);
         } else {
-            timer = cell.later(LOOKUP_MS, this::visitNext);
+            timer = cell.later(Endpoint.DELAY_MS, this::visitNext);
         }
     }
 
@@ -108,8 +107,7 @@ final class Standbys {
             links.remove(address).close();
             endpoint.failed(link.target);
         }
-        endpoint.refresh(now);
-        if (now < endpoint.readyAtMs()) {
+        if (now < endpoint.lookUp()) {
             return false;
         }
         if (endpoint.target() != null) {
