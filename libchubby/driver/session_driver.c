@@ -364,6 +364,7 @@ static void actions_carry_out(struct chubby *cell, struct arena *message)
 			break;
 		case SESSION_NEWS:
 			state_report(cell, a);
+			discovery_refresh_names(cell, cell->input_ns);
 			if (atomic_load(&cell->expired))
 				events_end(cell);
 			break;
@@ -548,6 +549,8 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 		if (ev->places > 1)
 			session_places(cell->session, ev->question, ev->places);
 		session_answer(cell->session, now_ns, ev->question, ev->answered, &ev->reply);
+		if (ev->answered)
+			discovery_refresh_names(cell, now_ns);
 		break;
 	case TRANSPORT_MESSAGE:
 		if (ev->reply.kind == MESSAGE_KEEP_ALIVE)
@@ -579,6 +582,8 @@ void session_driver_tick(struct chubby *cell)
 	actions_carry_out(cell, NULL);
 	route_follow(cell);
 	file_follow(cell);
+	if (now_ns >= cell->names_next_ns)
+		discovery_refresh_names(cell, now_ns);
 }
 
 void session_driver_cache_end(struct chubby *cell)
@@ -593,9 +598,10 @@ void session_driver_cache_end(struct chubby *cell)
 int64_t session_driver_next_tick(const struct chubby *cell)
 {
 	const int64_t file_ns = cell->awaits_file ? session_files_due_ns(&cell->files) : TIME_NEVER;
+	const int64_t names_ns = time_earlier(discovery_due_ns(cell), cell->names_next_ns);
 
 	return time_earlier(time_earlier(session_next_tick(cell->session), file_ns),
-			    time_earlier(spare_handles_due_ns(cell), discovery_due_ns(cell)));
+			    time_earlier(spare_handles_due_ns(cell), names_ns));
 }
 
 bool session_driver_is_over(const struct chubby *cell)

@@ -63,6 +63,14 @@ const char *session_server(const struct session *s, uint32_t server)
 	return s->servers[server].address;
 }
 
+const char *session_needed_server(const struct session *s, uint32_t server)
+{
+	if ((s->state != SESSION_SAFE && s->state != SESSION_JEOPARDY) || server >= s->server_count)
+		return NULL;
+	return server < s->given_count || s->servers[server].member ? s->servers[server].address
+								    : NULL;
+}
+
 void session_observe(struct session *s,
 		     enum contact (*contact)(const void *context, const char *address),
 		     const void *context)

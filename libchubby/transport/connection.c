@@ -156,6 +156,12 @@ bool connection_refused(struct connection *c)
 	return true;
 }
 
+void connection_check_cell(struct connection *c, const struct reply *r)
+{
+	if (c != NULL && r->error == ERROR_WRONG_CELL)
+		c->retired = true;
+}
+
 /* Whether the first word is late: the connection waits for its turn at the server, or for a
  * server that stands still. */
 static bool greeting_is_doubted(const struct connection *c)

@@ -30,10 +30,8 @@
 /* Longest wait for the first word of a server, in addition to twice the time that connecting
  * took. */
 #define FIRST_WORD_NS (500 * NS_PER_MS)
-/* Longest wait for a DNS server, the first time. It gets more time after that. */
-#define PATIENCE_FIRST_S 1
-#define PATIENCE_MORE_S 3
 
+static const char no_response[] = "it does not respond";
 const char dial_wants_tls[] =
 	"it closed the connection without responding: if it requires TLS, use --tls or set "
 	"CHUBBY_TLS; otherwise check the address";
@@ -44,11 +42,6 @@ void socket_trouble(int error, char text[TROUBLE_BYTES])
 		snprintf(text, TROUBLE_BYTES, "nothing listens there");
 	else
 		snprintf(text, TROUBLE_BYTES, "%s", strerror(error));
-}
-
-static void look_up(struct transport *t, struct dial *d)
-{
-	d->lookup = lookup_begin(&d->address, d->patience_s, transport_named, t);
 }
 
 /* Makes the address of a socket in the file system, which needs no lookup. */
@@ -75,16 +68,14 @@ struct dial *dial_new(struct connection *c, int64_t now_ns)
 	d->greeting = http2_greeting(c->http2);
 	d->connection = c;
 	d->place = c->place;
-	d->patience_s = PATIENCE_FIRST_S;
 	d->next_ns = now_ns + NEXT_ATTEMPT_NS;
 	d->end_ns = now_ns + GIVE_UP_NS;
 	/* The address may come from a server, so that it can be any text. */
-	snprintf(d->trouble, sizeof(d->trouble), "%s",
-		 wrong != NULL ? wrong : "it does not respond");
+	snprintf(d->trouble, sizeof(d->trouble), "%s", wrong != NULL ? wrong : no_response);
 	if (path != NULL)
 		place_of(path, &d->found);
 	else if (wrong == NULL)
-		look_up(c->transport, d);
+		d->lookup = lookup_patient_begin(&d->address, transport_named, c->transport);
 	d->began_ns = d->lookup != NULL ? now_ns : 0;
 	return d;
 }
@@ -134,16 +125,14 @@ static void place_choose(struct dial *d)
 		d->next_ns = TIME_NEVER; /* the name does not have this address any more */
 }
 
-static void names_take(struct transport *t, struct dial *d, int64_t now_ns)
+static void names_take(struct dial *d, int64_t now_ns)
 {
 	const struct names_found *f = d->lookup != NULL ? lookup_look(d->lookup) : NULL;
-	bool again;
 
 	if (f == NULL)
 		return;
-	again = f->unanswered && d->patience_s == PATIENCE_FIRST_S;
-	if (f->trouble[0] != '\0')
-		memcpy(d->trouble, f->trouble, sizeof(f->trouble));
+	snprintf(d->trouble, sizeof(d->trouble), "%s",
+		 f->trouble[0] != '\0' ? f->trouble : no_response);
 	if (f->count == 0)
 		d->shortage = f->lacks_thread ? SHORTAGE_THREADS : shortage_of(f->system_error);
 	if (f->count > 0) {
@@ -154,10 +143,6 @@ static void names_take(struct transport *t, struct dial *d, int64_t now_ns)
 	}
 	lookup_end(d->lookup);
 	d->lookup = NULL;
-	if (!again)
-		return;
-	d->patience_s = PATIENCE_MORE_S;
-	look_up(t, d);
 }
 
 /* Uses the addresses at which the host was found last, while the answer of the DNS server is
@@ -166,6 +151,8 @@ static void names_recall(struct dial *d, int64_t now_ns)
 {
 	if (d->lookup == NULL || d->found.count > 0 || now_ns < d->next_ns)
 		return;
+	snprintf(d->trouble, sizeof(d->trouble),
+		 "its name cannot be resolved: DNS does not answer");
 	if (names_remembered(&d->address, &d->found))
 		place_choose(d);
 	else
@@ -264,7 +251,7 @@ static bool attempt_postpone(struct transport *t, struct dial *d, struct attempt
 	for (struct attempt *other = d->attempts; other < d->attempts + DIAL_ATTEMPTS_MAX;
 	     other++) {
 		if (other != a && other->source.fd >= 0 && !other->greeted)
-			attempt_fail(t, d, other, "it does not respond");
+			attempt_fail(t, d, other, no_response);
 	}
 	source_change(t, &a->source, 0);
 	d->next_ns = at_ns;
@@ -395,7 +382,7 @@ enum dial_state dial_step(struct transport *t, struct dial *d, int64_t now_ns, i
 {
 	int fd;
 
-	names_take(t, d, now_ns);
+	names_take(d, now_ns);
 	names_recall(d, now_ns);
 	fd = attempts_look(t, d, now_ns, ret_tls);
 	if (fd >= 0) {
@@ -405,7 +392,8 @@ enum dial_state dial_step(struct transport *t, struct dial *d, int64_t now_ns, i
 	if (now_ns >= d->end_ns)
 		return DIAL_FAILED;
 	attempts_go_on(t, d, now_ns);
-	if (d->under_way > 0 || d->lookup != NULL)
+	/* If the remembered addresses refuse, the next dial gets the result of a late lookup. */
+	if (d->under_way > 0 || (d->lookup != NULL && d->found.count == 0))
 		return DIAL_UNDER_WAY;
 	return DIAL_FAILED;
 }

@@ -388,6 +388,9 @@ static bool part_take(struct lane *l, const struct lane_part *part, struct trans
 	if (part->envelope.size > 0)
 		e = wire_decode_server_envelope(part->envelope, &ret->arena, &ret->call_id,
 						&ret->reply, &trouble);
+	/* After the first answer, WRONG_CELL is about a path. */
+	if (!l->answered)
+		connection_check_cell(l->mux->connection, &ret->reply);
 	if (part->end || e != ERROR_OK) {
 		report_lost(l, ret);
 		if (e != ERROR_OK || ret->reply.error == ERROR_OK)

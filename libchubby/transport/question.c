@@ -237,6 +237,8 @@ bool questions_take(struct transport *t, struct transport_event *ret)
 	ret->answered = q->trouble[0] == '\0' && answer_take(q, &ret->arena, &ret->reply);
 	if (q->call.status == GRPC_UNAUTHENTICATED && q->connection != NULL)
 		(void)connection_refused(q->connection);
+	if (ret->answered)
+		connection_check_cell(q->connection, &ret->reply);
 	if (!ret->answered) {
 		trouble_take(q);
 		ret->reply = (struct reply){.error = q->cause != ERROR_OK ? q->cause

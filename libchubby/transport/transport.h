@@ -15,8 +15,9 @@
  * are lanes (wire/lanes.h). What they send before transport_next() has to wait travels in one
  * message. A user may have connections of its own instead.
  *
- * Each connection looks its server's name up again, since addresses change. A silent connection
- * keeps its calls and links until a new one is answered first (race.c).
+ * Each connection looks its server's name up again, since addresses change. For the same reason, a
+ * connection that leads to another cell takes no further calls. A silent connection keeps its calls
+ * and links until a new one is answered first (race.c).
  *
  * A disconnected link reports nothing any more. Every question is answered exactly once, unless its
  * user ends before.

@@ -128,7 +128,6 @@ struct dial {
 	const struct connection *connection;
 	struct address address;
 	struct lookup *lookup; /* owned; NULL: none is under way */
-	int patience_s;
 	struct names_found found;
 	uint32_t place, places; /* number of the wanted address, or 0; count of addresses */
 	uint32_t tried;         /* attempts since `found` is known */
@@ -233,6 +232,9 @@ int64_t connection_progress_ns(const struct connection *c);
 /* Notes that the server refuses this client. Returns whether the certificate files have changed.
  * If so, it retires this connection, and the other outdated ones that have no link. */
 bool connection_refused(struct connection *c);
+/* Retires the connection if the reply comes from another cell, which may have taken over an old
+ * address. The next call then looks the name up again. NULL is allowed. */
+void connection_check_cell(struct connection *c, const struct reply *r);
 /* Frees the connection if it is not needed any more. Call this after a call on it has ended, or
  * after it was retired. */
 void connection_settle(struct connection *c);

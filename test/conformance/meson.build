@@ -62,7 +62,8 @@ foreach client : ['c', 'java', 'go']
   test('conformance-' + client + '-names', python, timeout: 900, priority: 140, env: cell_env,
     args: [cell_run, files('names_test.py'), '--client', client]
       + (client == 'java' ? fewer_at_once : []),
-    suite: ['cell', 'nightly'], depends: [chubbyd_exe, chubby_exe, conformance_clients[client]])
+    suite: client == 'c' ? 'cell' : ['cell', 'nightly'],
+    depends: [chubbyd_exe, chubby_exe, conformance_clients[client]])
 endforeach
 
 all_needs = [chubbyd_exe, chubby_exe]

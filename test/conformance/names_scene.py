@@ -40,14 +40,15 @@ class NamedCell(cells.Cell):
 class NamedScene(Scene):
     """Moves this process to new network and mount namespaces. It must not have threads yet."""
 
-    def __init__(self, tls: bool = True, lease_s: int = USUAL_S) -> None:
+    def __init__(self, tls: bool = True, lease_s: int = USUAL_S,
+                 master_lease_ms: int = MASTER_LEASE_MS) -> None:
         self.firewall, self.down = Firewall(), [DOWN]
         production.check(ctypes.CDLL(None, use_errno=True).unshare(production.CLONE_NEWNS))
         names_world.run("mount", "--make-rprivate", "/")
         self.names = names_world.Names()
         self.names.hosts({socket.gethostname(): "127.0.0.1"})
         self.lease_s, self.drivers, self.excuse, self.locks = lease_s, [], None, 0
-        self.cell = NamedCell(len(REPLICAS), tls=tls, lease_ms=MASTER_LEASE_MS, forwarded=True,
+        self.cell = NamedCell(len(REPLICAS), tls=tls, lease_ms=master_lease_ms, forwarded=True,
                               addresses=lambda i: (f"{name_of(i)}:{PORT}", None))
         self.relays: dict[int, Relay] = {}
         for i in REPLICAS:

@@ -60,6 +60,7 @@ def refreshed_address(command: list[str]) -> None:
     """a holder notices that the followers have moved, and later reaches them without DNS"""
     with NamedScene().playing() as s:
         d, token = hold(s, command, MEMBERS)
+        time.sleep(2 * FIRST_LOOKUP_S)  # Only the periodic refresh is to see the move.
         for i in s.followers():
             old = s.address_of(i)
             s.move(i).mend()
@@ -142,7 +143,7 @@ def late_names(command: list[str]) -> None:
 # ---- addresses change ----------------------------------------------------------------------------
 
 @case
-def changed_address(command: list[str]) -> None:
+def moved_replicas(command: list[str]) -> None:
     """a holder follows replicas that have moved, although DNS answers late"""
     with NamedScene().playing() as s:
         d, token = hold(s, command, MEMBERS)
@@ -150,6 +151,21 @@ def changed_address(command: list[str]) -> None:
         addresses = [s.address_of(i) for i in REPLICAS]
         relays = [s.move(i) for i in REPLICAS]
         s.power_off(*addresses)
+        for relay in relays:
+            relay.mend()
+        s.assert_reconnects(d, token)
+        assert_exits(d)
+
+
+@nightly_case
+def moved_with_slow_dns(command: list[str]) -> None:
+    """a holder learns a new address from a lookup that has outlasted its connection attempt"""
+    with NamedScene().playing() as s:
+        d, token = hold(s, command, MEMBERS)
+        s.names.delay_s = SLOW_S / 2
+        addresses = ",".join(map(s.address_of, REPLICAS))
+        relays = [s.move(i) for i in REPLICAS]
+        s.firewall.apply(f"-d {addresses} -p tcp -j REJECT --reject-with tcp-reset")
         for relay in relays:
             relay.mend()
         s.assert_reconnects(d, token)
@@ -185,8 +201,11 @@ def wrong_certificate(command: list[str]) -> None:
 @case
 def other_cell(command: list[str]) -> None:
     """without TLS, another cell at the master's old address does not keep a holder from it"""
-    with NamedScene(tls=False).playing() as s:
-        assert_passes_over(s, command, [s.master()])
+    with NamedScene(tls=False, master_lease_ms=cells.LEASE_MS).playing() as s:
+        master = s.master()
+        assert_passes_over(s, command, [master])
+        # A master that its clients cannot reach hands over, which would hide the fault.
+        cases.assert_timely(s.master() == master, "there was an election")
 
 
 # ---- a name has several addresses ----------------------------------------------------------------

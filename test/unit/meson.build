@@ -300,6 +300,7 @@ endif
 
 # Calls of the code under test that a test counts, or lets fail.
 unit_wrapped = {
+  'names': '-Wl,--wrap=getaddrinfo',
   'transport_names': '-Wl,--wrap=getaddrinfo',
   'audit': '-Wl,--wrap=close',
   'cell_queue': '-Wl,--wrap=memmove',

@@ -6,11 +6,11 @@
 #include <netdb.h>
 #include <pthread.h>
 #include <resolv.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <utlist.h>
 
 #include "base/check.h"
 #include "base/os/service.h"
@@ -19,11 +19,23 @@
 
 #define SERVICE_FIRST_S 1
 #define SERVICE_AGAIN_S 3
+/* A short first attempt passes over a dead name server, or a lost packet, quickly. */
+#define HOST_FIRST_S 1
+/* As a timeout, this keeps the settings of /etc/resolv.conf. */
+#define SYSTEM_TIMEOUT 0
+
+#define REFRESH_NS (30 * NS_PER_S)
+/* The first pause between the background lookups of a host that has no address yet. */
+#define RETRY_FIRST_NS (1 * NS_PER_S)
 
 /* A lookup. Its caller and its thread both own it, and the last one frees it. */
 struct lookup {
 	struct address address;
 	int timeout_s;
+	bool is_patient; /* if no DNS server answers in time, it asks again with SYSTEM_TIMEOUT */
+	bool is_waiting_long; /* it does so now; guarded by memory_mutex */
+	uint64_t number;      /* a lookup that begins later has a higher one */
+	struct lookup *next;  /* in `running` */
 	struct names_found found;
 	struct service_found *service; /* owned; NULL unless address.host names SRV records */
 	pthread_mutex_t mutex;         /* guards what follows */
@@ -33,8 +45,6 @@ struct lookup {
 	int owners;
 };
 
-static atomic_int lookups_running;
-
 /* Longest wait of a fork for threads in the resolver. The system's resolver has locks, which
  * fork() copies as they are: a child that was made while a thread held one could never look up a
  * name. So a fork waits for these threads, but not while they wait for a DNS server, since they
@@ -43,67 +53,125 @@ static atomic_int lookups_running;
 
 static pthread_mutex_t resolver_mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t resolver_left = PTHREAD_COND_INITIALIZER;
-static int resolving; /* threads; guarded by the mutex */
+static int resolving; /* threads; guarded by the mutex, as are the next two */
+/* How often a thread has entered the resolver, in all and before the latest wait of a fork. A
+ * background lookup that hangs thus delays one fork, and not each. */
+static uint64_t entries, entries_awaited;
 
 /* ---- what was found last -------------------------------------------------------------------- */
 
-/* More servers than any cell has. If all entries are in use, the oldest one is replaced. */
-#define REMEMBERED_MAX 64
+/* Most hosts in the table. The one that has been unused for the longest time makes room. */
+#define HOSTS_MAX 256
+/* Most names of SRV records. The oldest one makes room. */
+#define SERVICES_MAX 64
 
-static pthread_mutex_t memory_mutex = PTHREAD_MUTEX_INITIALIZER;
-static struct {
+struct host {
 	struct address address;
-	struct names_found found; /* with a count above 0 */
-} memory[REMEMBERED_MAX];         /* guarded by the mutex, as is the next */
-static uint32_t memory_next;
+	struct names_found found; /* with a count of 0, if the host was never found */
+	uint64_t found_by;        /* the number of that lookup */
+	uint64_t used;            /* the value of `sequence` at its latest use */
+	int64_t refreshed_ns;     /* when names_refresh() was last due */
+	int64_t retry_ns;         /* the pause after that while it has no address; 0: never due */
+};
 
-static uint32_t memory_place(const struct address *a)
+static pthread_mutex_t memory_mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the next five */
+static struct host hosts[HOSTS_MAX];
+static uint32_t host_count;
+static struct lookup *running; /* borrowed from their threads */
+static uint32_t running_count;
+static uint64_t sequence;
+
+static struct host *host_find(const struct address *a)
 {
-	for (uint32_t i = 0; i < REMEMBERED_MAX; i++) {
-		if (memory[i].found.count > 0 && strcmp(memory[i].address.host, a->host) == 0 &&
-		    strcmp(memory[i].address.port, a->port) == 0)
-			return i;
+	for (struct host *h = hosts; h < hosts + host_count; h++) {
+		if (address_equal(&h->address, a)) {
+			h->used = ++sequence;
+			return h;
+		}
 	}
-	return REMEMBERED_MAX;
+	return NULL;
 }
 
-static void remember(const struct address *a, const struct names_found *f)
+static struct host *host_find_or_add(const struct address *a)
 {
-	uint32_t i;
+	struct host *h = host_find(a);
 
+	if (h != NULL)
+		return h;
+	h = hosts;
+	for (uint32_t i = 1; i < host_count; i++) {
+		if (hosts[i].used < h->used)
+			h = &hosts[i];
+	}
+	if (host_count < HOSTS_MAX)
+		h = &hosts[host_count++];
+	*h = (struct host){.address = *a, .used = ++sequence};
+	return h;
+}
+
+/* Answers can overtake each other. That of an earlier lookup may be from before a move. */
+static void remember(const struct lookup *l, const struct names_found *f)
+{
+	struct host *h;
+
+	if (f->count == 0)
+		return;
 	pthread_mutex_lock(&memory_mutex);
-	i = memory_place(a);
-	if (i == REMEMBERED_MAX)
-		i = memory_next++ % REMEMBERED_MAX;
-	memory[i].address = *a;
-	memory[i].found = *f;
+	h = host_find_or_add(&l->address);
+	if (l->number > h->found_by) {
+		h->found = *f;
+		h->found_by = l->number;
+	}
 	pthread_mutex_unlock(&memory_mutex);
 }
 
 bool names_remembered(const struct address *a, struct names_found *ret_found)
 {
-	uint32_t i;
+	const struct host *h;
+	bool is_known;
 
 	pthread_mutex_lock(&memory_mutex);
-	i = memory_place(a);
-	if (i < REMEMBERED_MAX)
-		*ret_found = memory[i].found;
+	h = host_find(a);
+	is_known = h != NULL && h->found.count > 0;
+	if (is_known)
+		*ret_found = h->found;
 	pthread_mutex_unlock(&memory_mutex);
-	return i < REMEMBERED_MAX;
+	return is_known;
+}
+
+/* Gives the result of a lookup the latest addresses of its host, and keeps its error. */
+static void recall(const struct address *a, struct names_found *f)
+{
+	struct names_found last;
+
+	if (!names_remembered(a, &last))
+		return;
+	f->count = last.count;
+	memcpy(f->places, last.places, sizeof(f->places));
+}
+
+/* The caller holds the mutex. */
+static bool is_running(const struct address *a, bool only_long)
+{
+	for (const struct lookup *l = running; l != NULL; l = l->next) {
+		if ((l->is_waiting_long || !only_long) && address_equal(&l->address, a))
+			return true;
+	}
+	return false;
 }
 
 static struct {
 	char *name, *servers; /* owned; NULL: the entry is unused */
-} services[REMEMBERED_MAX];   /* guarded by memory_mutex, as is the next */
+} services[SERVICES_MAX];     /* guarded by memory_mutex, as is the next */
 static uint32_t services_next;
 
 static uint32_t service_index(const char *name)
 {
-	for (uint32_t i = 0; i < REMEMBERED_MAX; i++) {
+	for (uint32_t i = 0; i < SERVICES_MAX; i++) {
 		if (services[i].name != NULL && strcmp(services[i].name, name) == 0)
 			return i;
 	}
-	return REMEMBERED_MAX;
+	return SERVICES_MAX;
 }
 
 static void service_remember(const char *name, const char *servers)
@@ -112,8 +180,8 @@ static void service_remember(const char *name, const char *servers)
 
 	pthread_mutex_lock(&memory_mutex);
 	i = service_index(name);
-	if (i == REMEMBERED_MAX)
-		i = services_next++ % REMEMBERED_MAX;
+	if (i == SERVICES_MAX)
+		i = services_next++ % SERVICES_MAX;
 	free(services[i].name);
 	free(services[i].servers);
 	services[i].name = mem_strdup(name);
@@ -127,12 +195,12 @@ bool service_remembered(const char *name, struct service_found *ret_found)
 
 	pthread_mutex_lock(&memory_mutex);
 	i = service_index(name);
-	if (i < REMEMBERED_MAX) {
+	if (i < SERVICES_MAX) {
 		ret_found->result = SERVICE_FOUND;
 		snprintf(ret_found->servers, sizeof(ret_found->servers), "%s", services[i].servers);
 	}
 	pthread_mutex_unlock(&memory_mutex);
-	return i < REMEMBERED_MAX;
+	return i < SERVICES_MAX;
 }
 
 /* ---- looking up ----------------------------------------------------------------------------- */
@@ -226,8 +294,10 @@ static bool resolver_open(int timeout_s)
 {
 	if (res_ninit(&_res) != 0)
 		return false;
-	_res.retrans = timeout_s;
-	_res.retry = 1;
+	if (timeout_s != SYSTEM_TIMEOUT) {
+		_res.retrans = timeout_s;
+		_res.retry = 1;
+	}
 	return true;
 }
 
@@ -264,6 +334,7 @@ static void resolve(const struct lookup *l, struct names_found *f)
 
 	pthread_mutex_lock(&resolver_mutex);
 	resolving++;
+	entries++;
 	pthread_mutex_unlock(&resolver_mutex);
 	ready = resolver_open(l->timeout_s);
 	if (l->service != NULL)
@@ -280,6 +351,43 @@ static void resolve(const struct lookup *l, struct names_found *f)
 	pthread_mutex_unlock(&resolver_mutex);
 }
 
+/* A slow DNS server gets its time even if the caller has left, so that the table learns the answer.
+ * One such lookup for each host is enough, since each occupies a thread for many seconds. */
+static bool patience_begin(struct lookup *l)
+{
+	bool is_wanted;
+
+	pthread_mutex_lock(&l->mutex);
+	is_wanted = l->done != NULL;
+	pthread_mutex_unlock(&l->mutex);
+	pthread_mutex_lock(&memory_mutex);
+	if (is_wanted || !is_running(&l->address, true))
+		l->is_waiting_long = true;
+	pthread_mutex_unlock(&memory_mutex);
+	return l->is_waiting_long;
+}
+
+/* False: too many lookups are running. */
+static bool running_add(struct lookup *l)
+{
+	bool has_room;
+
+	pthread_mutex_lock(&memory_mutex);
+	has_room = running_count++ < NAMES_LOOKUPS_MAX;
+	l->number = ++sequence;
+	LL_PREPEND(running, l);
+	pthread_mutex_unlock(&memory_mutex);
+	return has_room;
+}
+
+static void running_remove(struct lookup *l)
+{
+	pthread_mutex_lock(&memory_mutex);
+	running_count--;
+	LL_DELETE(running, l);
+	pthread_mutex_unlock(&memory_mutex);
+}
+
 static void *lookup_main(void *argument)
 {
 	struct lookup *l = argument;
@@ -290,20 +398,16 @@ static void *lookup_main(void *argument)
 		l->timeout_s = SERVICE_AGAIN_S;
 		resolve(l, &f);
 	}
+	if (l->is_patient && f.unanswered && patience_begin(l)) {
+		l->timeout_s = SYSTEM_TIMEOUT;
+		f = (struct names_found){.count = 0};
+		resolve(l, &f);
+	}
 	if (l->service != NULL && l->service->result == SERVICE_FOUND)
 		service_remember(l->address.host, l->service->servers);
-	if (f.count > 0) {
-		remember(&l->address, &f);
-	} else {
-		struct names_found last;
-
-		if (names_remembered(&l->address, &last)) {
-			memcpy(last.trouble, f.trouble, sizeof(last.trouble));
-			last.unanswered = f.unanswered;
-			f = last;
-		}
-	}
-	atomic_fetch_sub(&lookups_running, 1);
+	remember(l, &f);
+	recall(&l->address, &f);
+	running_remove(l);
 	pthread_mutex_lock(&l->mutex);
 	l->found = f;
 	l->over = true;
@@ -330,12 +434,13 @@ static struct lookup *lookup_start(struct lookup *l, void (*done)(void *context)
 	l->done = done;
 	l->context = context;
 	l->owners = 2;
-	if (atomic_fetch_add(&lookups_running, 1) < NAMES_LOOKUPS_MAX) {
+	if (running_add(l)) {
 		if (thread_begin(lookup_main, l, NULL))
 			return l;
 		l->found.lacks_thread = true;
 	}
-	atomic_fetch_sub(&lookups_running, 1);
+	running_remove(l);
+	recall(&l->address, &l->found);
 	l->owners = 1;
 	l->over = true;
 	snprintf(l->found.trouble, sizeof(l->found.trouble),
@@ -343,17 +448,55 @@ static struct lookup *lookup_start(struct lookup *l, void (*done)(void *context)
 	return l;
 }
 
-struct lookup *lookup_begin(const struct address *a, int timeout_s, void (*done)(void *context),
-			    void *context)
+static struct lookup *host_start(struct lookup *l, const struct address *a,
+				 void (*done)(void *context), void *context)
 {
-	struct lookup *l = lookup_new(timeout_s);
-
 	l->address = *a;
 	if (!address_is_number(a))
 		return lookup_start(l, done, context);
 	find_number(a, &l->found);
 	l->over = true;
 	return l;
+}
+
+struct lookup *lookup_begin(const struct address *a, int timeout_s, void (*done)(void *context),
+			    void *context)
+{
+	return host_start(lookup_new(timeout_s), a, done, context);
+}
+
+struct lookup *lookup_patient_begin(const struct address *a, void (*done)(void *context),
+				    void *context)
+{
+	struct lookup *l = lookup_new(HOST_FIRST_S);
+
+	l->is_patient = true;
+	return host_start(l, a, done, context);
+}
+
+static int64_t refresh_due_ns(const struct host *h)
+{
+	return h->refreshed_ns + (h->found.count > 0 ? REFRESH_NS : h->retry_ns);
+}
+
+int64_t names_refresh(const struct address *a, int64_t now_ns)
+{
+	bool begins = false;
+	struct host *h;
+	int64_t due_ns;
+
+	pthread_mutex_lock(&memory_mutex);
+	h = host_find_or_add(a);
+	if (h->retry_ns == 0 || now_ns >= refresh_due_ns(h)) {
+		h->refreshed_ns = now_ns;
+		h->retry_ns = time_earlier(time_later(2 * h->retry_ns, RETRY_FIRST_NS), REFRESH_NS);
+		begins = !is_running(a, false);
+	}
+	due_ns = refresh_due_ns(h);
+	pthread_mutex_unlock(&memory_mutex);
+	if (begins)
+		lookup_end(lookup_patient_begin(a, NULL, NULL));
+	return due_ns;
 }
 
 struct lookup *lookup_service_begin(const char *name, void (*done)(void *context), void *context)
@@ -394,15 +537,18 @@ void lookup_end(struct lookup *l)
 void names_fork_begin(void)
 {
 	struct timespec until;
+	uint64_t before;
 
 	clock_gettime(CLOCK_REALTIME, &until);
 	until.tv_nsec += FORK_TIMEOUT_NS;
 	until.tv_sec += until.tv_nsec / NS_PER_S;
 	until.tv_nsec %= NS_PER_S;
 	pthread_mutex_lock(&resolver_mutex);
-	while (resolving > 0 &&
+	before = entries;
+	while (resolving > 0 && entries > entries_awaited &&
 	       pthread_cond_timedwait(&resolver_left, &resolver_mutex, &until) != ETIMEDOUT)
 		continue;
+	entries_awaited = before;
 }
 
 void names_fork_end(void)
@@ -415,9 +561,9 @@ void names_forked(void)
 	pthread_mutex_init(&resolver_mutex, NULL);
 	pthread_cond_init(&resolver_left, NULL);
 	resolving = 0;
-	atomic_store(&lookups_running, 0);
 	/* Another thread may have been writing there when the process forked. */
 	pthread_mutex_init(&memory_mutex, NULL);
-	memset(memory, 0, sizeof(memory));
+	running = NULL;
+	host_count = running_count = 0;
 	memset(services, 0, sizeof(services));
 }

@@ -10,7 +10,8 @@
  * thread.
  *
  * The addresses of a host are remembered for the life of the process. When no DNS server answers
- * any more, the host is most likely still there.
+ * any more, the host is most likely still there. Only an answer with addresses replaces them, even
+ * if its lookup has been ended. docs/design.md states the clients' rule under "Host names".
  */
 #ifndef CHUBBY_BASE_NAMES_H
 #define CHUBBY_BASE_NAMES_H
@@ -48,6 +49,9 @@ struct lookup;
  * returns it at once; it must not block, and must not call any function of this file. */
 struct lookup *lookup_begin(const struct address *a, int timeout_s, void (*done)(void *context),
 			    void *context);
+/* Does the same with a timeout of a second, and then asks again with the system's timeouts. */
+struct lookup *lookup_patient_begin(const struct address *a, void (*done)(void *context),
+				    void *context);
 /* Returns the result, valid until lookup_end(); NULL: there is none yet. */
 const struct names_found *lookup_look(struct lookup *l);
 /* Do the same for the SRV records of a name (service.h). A DNS server that is silent for a second
@@ -63,6 +67,9 @@ void lookup_end(struct lookup *l);
 /* Returns the addresses that were found last, for callers that do not want to wait for a slow
  * answer. False: the host was never found. Any thread may call this. */
 bool names_remembered(const struct address *a, struct names_found *ret_found);
+/* Keeps the remembered addresses of a host name fresh: begins a lookup in the background if one is
+ * due. Returns when to call this again. All callers in the process share one schedule. */
+int64_t names_refresh(const struct address *a, int64_t now_ns);
 
 /* Call these around a fork(): before it, and after it in the parent. */
 void names_fork_begin(void);
