@@ -151,6 +151,7 @@ static void remembered_addresses_outlast_a_lack_of_threads(void **state)
 {
 	const struct address a = address_of("scripted.crowded:7401");
 	struct lookup *hanging[NAMES_LOOKUPS_MAX], *l;
+	struct scripted_reply *pending[NAMES_LOOKUPS_MAX];
 	uint32_t count = 0;
 	sem_t told;
 
@@ -161,13 +162,15 @@ static void remembered_addresses_outlast_a_lack_of_threads(void **state)
 	lookup_end(l);
 	while (lookup_look(l = lookup_begin(&a, 1, tell, &told)) == NULL) {
 		assert_true(count < NAMES_LOOKUPS_MAX);
+		/* ThreadSanitizer does not see the lock under which glibc registers a resolver. */
+		pending[count] = next_question();
 		hanging[count++] = l;
 	}
 	assert_non_null(strstr(lookup_look(l)->trouble, "no thread"));
 	assert_only_address(lookup_look(l), "192.0.2.1");
 	lookup_end(l);
 	for (uint32_t i = 0; i < count; i++)
-		reply_send(next_question(), NULL);
+		reply_send(pending[i], NULL);
 	for (uint32_t i = 0; i < count; i++)
 		wait_for(&told);
 	for (uint32_t i = 0; i < count; i++) {
