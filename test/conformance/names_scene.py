@@ -13,8 +13,8 @@ import socket
 import time
 from typing import Any, Iterable, Iterator
 
+from lib import cases, names_world, production
 from lib import cell as cells
-from lib import names_world, production
 from lib.firewall import Firewall
 from lib.relay import Relay
 from scene import ANSWER_S, MASTER_LEASE_MS, PATH, Program, Scene
@@ -89,8 +89,9 @@ class NamedScene(Scene):
         self.locks += 1
         driver.send("lock", f"n{self.locks}", f"{PATH}-{self.locks}")
         answer = driver.take(None, "granted", "failed", "lost")
-        assert answer[1] == "granted", f"in place of a grant: {' '.join(answer)}"
-        assert driver.holds("a") and not driver.said(None, "lost"), "the driver reports a loss"
+        assert answer[1] != "failed", f"in place of a grant: {' '.join(answer)}"
+        cases.assert_timely(answer[1] != "lost" and driver.holds("a") and
+                            not driver.said(None, "lost"), "the driver reports a loss")
         assert self.tokens() == [token] and self.tokens(f"{PATH}-{self.locks}") == [int(answer[2])]
 
     # -- DNS ---------------------------------------------------------------------------------
