@@ -58,12 +58,21 @@ foreach client : ['c', 'python', 'java', 'go']
     timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: needs)
 endforeach
 
-foreach client : ['c', 'java', 'go']
-  test('conformance-' + client + '-names', python, timeout: 900, priority: 140, env: cell_env,
-    args: [cell_run, files('names_test.py'), '--client', client]
-      + (client == 'java' ? fewer_at_once : []),
-    suite: client == 'c' ? 'cell' : ['cell', 'nightly'],
-    depends: [chubbyd_exe, chubby_exe, conformance_clients[client]])
+# Go with its race detector, and above all a JVM, need much CPU time, so CI runs only these cases.
+foreach client, in_ci : {
+  'c': [],
+  'go': ['learned_members', 'nxdomain', 'wrong_certificate', 'first_address_frozen'],
+  'java': ['learned_members', 'first_address_frozen'],
+}
+  words = [cell_run, files('names_test.py'), '--client', client]
+  needs = [chubbyd_exe, chubby_exe, conformance_clients[client]]
+  test('conformance-' + client + '-names', python, args: words + in_ci, suite: 'cell',
+    timeout: 900, priority: 140, env: cell_env, depends: needs)
+  if in_ci.length() > 0
+    test('conformance-' + client + '-names-long', python, is_parallel: client != 'java',
+      args: words + (client == 'java' ? fewer_at_once : []), suite: ['cell', 'nightly'],
+      timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: needs)
+  endif
 endforeach
 
 all_needs = [chubbyd_exe, chubby_exe]

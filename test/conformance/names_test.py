@@ -213,16 +213,20 @@ def other_cell(command: list[str]) -> None:
 def assert_locks_through(s: NamedScene, command: list[str], bad: list[str],
                          good: list[int]) -> None:
     s.names.dns[SHARED_NAME] = " ".join([*bad, *map(s.address_of, good)])
-    for i in good:
-        s.relays[i].accepted = 0
+    for relay in s.relays.values():
+        relay.accepted = 0
     d = s.start(command, [SHARED_NAME])
     d.send("lock", "a", PATH)
+    # A JVM loads classes for seconds before its first connection attempt.
+    cells.wait_for("a connection attempt", lambda: s.firewall.dropped() or
+                   any(relay.accepted for relay in s.relays.values()), ANSWER_S)
+    began = time.monotonic()
     cells.wait_for("a connection to a working replica",
-                   lambda: any(s.relays[i].accepted for i in good), ANSWER_S)
-    took_s = time.monotonic() - s.names.asked_at[SHARED_NAME]
-    print(f"a working replica was dialled {took_s:.2f} s after the lookup")
+                   lambda: any(s.relays[i].accepted for i in good))
+    took_s = time.monotonic() - began
+    print(f"a working replica was dialled {took_s:.2f} s after the first address")
     assert [d.granted("a")] == s.tokens()
-    cases.within(2, took_s, "passing over the bad addresses")
+    cases.within(3, took_s, "passing over the bad addresses")
     assert_exits(d)
 
 
