@@ -308,7 +308,8 @@ static int usage(void)
 		"          gray gray-chaos overload neighbours claims claims-chaos deaths lines\n"
 		"          keys capacity starved crowd fleet fleet-restart fleet-outage\n"
 		"          of the cell alone: bare calm liar busy wild power restore\n"
-		"--until is at least 20s. With --mutant, status 0 means that the bug was caught.\n");
+		"--until is at least 20s.\n"
+		"With --mutant, status 0 means that the bug was caught.\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {
 		if (sim_mutant_name((enum sim_mutant)i) != NULL)
 			fprintf(stderr, "mutant %d: %s\n", i, sim_mutant_name((enum sim_mutant)i));
