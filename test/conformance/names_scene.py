@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
-import shutil
 import socket
 import time
 from typing import Any, Iterable, Iterator
@@ -62,7 +61,7 @@ class NamedScene(Scene):
                 self.forget_questions()
                 yield self
         finally:
-            shutil.rmtree(self.names.at)  # A forked case does not run exit handlers.
+            self.names.unmount()
 
     def start(self, command: list[str], hosts: Iterable[str]) -> Program:
         driver = self.start_driver(command, CHUBBY_SERVERS=",".join(f"{h}:{PORT}" for h in hosts))

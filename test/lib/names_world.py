@@ -21,6 +21,7 @@ INSIDE = "CHUBBY_NAMES_WORLD"
 TTL_S = 0
 A, AAAA, SRV = 1, 28, 33
 SERVFAIL, NXDOMAIN = 2, 3
+FILES = "hosts", "resolv.conf", "nsswitch.conf"
 
 
 @contextlib.contextmanager
@@ -68,7 +69,8 @@ class Names:
       error        SERVFAIL or NXDOMAIN replaces every answer
       delay_s      the time that each answer takes; answers also wait while `open` is clear
       asked        counts the questions; `asked_at` maps a name to the time of its first one
-      answered_at  maps a name and its addresses to the time when they were last sent
+      answered_at  maps a name and its addresses, or None for a denial, to the time of the last
+                   answer. An empty answer for the other address family does not add an entry.
     """
 
     def __init__(self, address="127.0.0.1"):
@@ -82,11 +84,16 @@ class Names:
         self.hosts({})
         self.write("resolv.conf", f"nameserver {address}\n")
         self.write("nsswitch.conf", "hosts: files dns\n")
-        for name in ("hosts", "resolv.conf", "nsswitch.conf"):
+        for name in FILES:
             run("mount", "--bind", f"{self.at}/{name}", f"/etc/{name}")
         self.socket = socket.socket(family_of(address), socket.SOCK_DGRAM)
         self.socket.bind((address, 53))
         threading.Thread(target=self.serve, daemon=True).start()
+
+    def unmount(self):
+        """Restores the files in /etc, so that this process can create another server."""
+        run("umount", "--lazy", *(f"/etc/{name}" for name in FILES))
+        shutil.rmtree(self.at)
 
     def write(self, name, text):
         with open(f"{self.at}/{name}", "w", encoding="ascii") as f:
@@ -107,16 +114,17 @@ class Names:
             if not self.silent and name not in self.silent_for:
                 found = name, None if self.error else self.dns.get(name)
                 threading.Timer(self.delay_s, self.send,
-                                (self.answer(question), client, found)).start()
+                                (self.answer(question, found[1] or ""), client, found)).start()
 
     def send(self, answer, client, found):
         self.open.wait()
         self.socket.sendto(answer, client)
-        self.answered_at[found] = time.monotonic()
+        record_count, = struct.unpack_from(">H", answer, 6)
+        if record_count or found[1] is None or found in self.answered_at:
+            self.answered_at[found] = time.monotonic()
 
-    def answer(self, question):
+    def answer(self, question, addresses):
         end = question.index(b"\0", 12) + 5
-        addresses = "" if self.error else self.dns.get(name_in(question).lower()) or ""
         service = [] if self.error else self.services.get(name_in(question), [])
         kind = question[end - 3]
         records = [socket.inet_pton(family_of(address), address) for address in addresses.split()
