@@ -17,9 +17,9 @@ chubby_support = static_library('chubby_support',
   files(
     'support/callback_threads.c', 'support/cancellation.c', 'support/cell_route.c',
     'support/cell_table.c', 'support/config.c', 'support/destination.c', 'support/error_report.c',
-    'support/route_refresh.c', 'support/server_list.c', 'support/session_file.c',
-    'support/session_files.c', 'support/settings_file.c', 'support/signal_mask.c',
-    'support/tls_choice.c'),
+    'support/name_refresh.c', 'support/route_refresh.c', 'support/server_list.c',
+    'support/session_file.c', 'support/session_files.c', 'support/settings_file.c',
+    'support/signal_mask.c', 'support/tls_choice.c'),
   kwargs: part_options)
 chubby_client = static_library('chubby_client',
   files(

@@ -84,6 +84,7 @@ struct lease {
 	struct timer expiry;
 	struct timer answer;
 	struct open_call *keepalive; /* held */
+	uint64_t servers_hash;       /* of its latest KeepAlive */
 	struct open_call *waits;     /* held; the first call of each ticket, which heads a list */
 	struct open_call *acquiring; /* pending calls that may get it a lock; a list */
 	struct open_handle *handles; /* hash, owned */
@@ -135,6 +136,7 @@ struct reachability {
 
 struct master {
 	struct master_config config; /* texts owned */
+	uint64_t servers_hash;       /* of the addresses in `config`; 0: not computed yet */
 	const struct cell *cell;
 	bool serving;
 	struct epoch epoch;
@@ -234,6 +236,8 @@ bool find_master_queue(struct master *m, struct inbound *in);
 void find_master_answer_waiting(struct master *m, const struct moment *at);
 void find_master_timeout(struct master *m, const struct moment *at);
 void not_master(struct master *m, struct call_id call, enum message_kind kind);
+/* Adds the members to the answer to a KeepAlive, if the hash of the client's list is outdated. */
+void servers_answer(struct master *m, uint64_t known_hash, struct reply *r);
 
 /* ---- applied.c: what follows from applied entries */
 /* Proposes to continue the work that the cell has left unfinished. `applied` may be NULL. */

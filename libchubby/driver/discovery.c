@@ -6,11 +6,7 @@
 #include "driver/driver.h"
 
 #include "base/check.h"
-#include "base/os/names.h"
 #include "transport/transport.h"
-
-/* A job that ends within this time makes no lookups in the background. */
-#define NAMES_AFTER_NS (1 * NS_PER_S)
 
 static void lookup_done(void *cell)
 {
@@ -23,7 +19,7 @@ void discovery_init(struct chubby *cell, const struct cell_route *route, int64_t
 	cell->refresh = (struct route_refresh){.route = cell_route_copy(route),
 					       .wake = lookup_done,
 					       .context = cell};
-	cell->names_next_ns = TIME_NEVER;
+	cell->names = NAME_REFRESH_IDLE;
 	route_refresh_begin(&cell->refresh, now_ns, connect_ns, route->service == NULL);
 }
 
@@ -70,22 +66,8 @@ int64_t discovery_due_ns(const struct chubby *cell)
 
 void discovery_refresh_names(struct chubby *cell, int64_t now_ns)
 {
-	int64_t next_ns = TIME_NEVER;
+	const char *servers[SESSION_SERVERS_MAX];
+	const uint32_t count = session_needed_servers(cell->session, servers);
 
-	if (cell->names_first_ns == 0)
-		cell->names_first_ns = now_ns + NAMES_AFTER_NS;
-	for (uint32_t i = 0; i < SESSION_SERVERS_MAX; i++) {
-		const char *text = session_needed_server(cell->session, i);
-		struct address a;
-
-		if (text == NULL || address_unix_path(bytes_of_text(text)) != NULL ||
-		    address_parse(bytes_of_text(text), &a) != NULL || address_is_number(&a))
-			continue;
-		next_ns = time_earlier(next_ns, now_ns < cell->names_first_ns
-							? cell->names_first_ns
-							: names_refresh(&a, now_ns));
-	}
-	cell->names_next_ns = next_ns;
-	if (next_ns == TIME_NEVER)
-		cell->names_first_ns = 0;
+	name_refresh_step(&cell->names, now_ns, servers, count);
 }

@@ -35,6 +35,7 @@
 #include "support/error_report.h"
 #include "driver/event_queue.h"
 #include "driver/library_thread.h"
+#include "support/name_refresh.h"
 #include "support/route_refresh.h"
 #include "support/session_file.h"
 #include "session/hold.h"
@@ -92,8 +93,7 @@ struct chubby {
 	bool own_connection;
 	struct session *session; /* the library thread's */
 	int64_t input_ns;        /* the time of its latest input */
-	int64_t names_first_ns;  /* when its background lookups begin; 0: it needs none now */
-	int64_t names_next_ns;   /* see discovery_refresh_names() */
+	struct name_refresh names;
 
 	struct session_files files;
 	uint64_t file_session; /* the library thread's: the session of the current file, or 0 */
@@ -183,8 +183,7 @@ void discovery_init(struct chubby *cell, const struct cell_route *route, int64_t
 /* Begins a lookup that is due, or takes its result. True: `cell->servers` was replaced. */
 bool discovery_step(struct chubby *cell, int64_t now_ns);
 int64_t discovery_due_ns(const struct chubby *cell);
-/* Keeps the addresses of the session's servers fresh, so that a failover does not need DNS. Call
- * this at `names_next_ns`, and whenever session_needed_server() may have changed. */
+/* Calls name_refresh_step() with the session's servers. */
 void discovery_refresh_names(struct chubby *cell, int64_t now_ns);
 
 /* ---- session_driver.c: on the library thread ------------------------------------------------- */

@@ -556,6 +556,8 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 		if (ev->reply.kind == MESSAGE_KEEP_ALIVE)
 			cache_use_report(cell, now_ns);
 		session_message(cell->session, now_ns, ev->link, ev->call_id, &ev->reply);
+		if (ev->reply.kind == MESSAGE_KEEP_ALIVE && ev->reply.keep_alive.server_count > 0)
+			discovery_refresh_names(cell, now_ns);
 		break;
 	case TRANSPORT_LINK_LOST:
 		if (ev->is_replaced)
@@ -582,7 +584,7 @@ void session_driver_tick(struct chubby *cell)
 	actions_carry_out(cell, NULL);
 	route_follow(cell);
 	file_follow(cell);
-	if (now_ns >= cell->names_next_ns)
+	if (now_ns >= cell->names.due_ns)
 		discovery_refresh_names(cell, now_ns);
 }
 
@@ -598,7 +600,7 @@ void session_driver_cache_end(struct chubby *cell)
 int64_t session_driver_next_tick(const struct chubby *cell)
 {
 	const int64_t file_ns = cell->awaits_file ? session_files_due_ns(&cell->files) : TIME_NEVER;
-	const int64_t names_ns = time_earlier(discovery_due_ns(cell), cell->names_next_ns);
+	const int64_t names_ns = time_earlier(discovery_due_ns(cell), cell->names.due_ns);
 
 	return time_earlier(time_earlier(session_next_tick(cell->session), file_ns),
 			    time_earlier(spare_handles_due_ns(cell), names_ns));

@@ -50,6 +50,9 @@ func (s *session) find(ctx context.Context, besideLink bool) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !slices.Equal(s.members, found.reply.Servers) {
+		s.membersHash = 0
+	}
 	s.members, s.masterAs, s.reachedBy = found.reply.Servers, found.reply.Address, s.given
 	if s.id == 0 {
 		if err = s.survey(ctx, found); err != nil {

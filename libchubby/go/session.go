@@ -18,6 +18,9 @@ import (
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
 
+// A KeepAlive with this hash asks for the members, because no list has it.
+const unknownMembersHash = 1
+
 // A session lasts until the cell ends it, or the client is closed. One goroutine, run, finds the
 // master and renews the lease. Calls use the link that it has published.
 type session struct {
@@ -43,6 +46,7 @@ type session struct {
 
 	// Only run and its search use these.
 	given, members []string // the servers as the application and as the cell name them
+	membersHash    uint64   // 0 unless the members are from a KeepAlive
 	reachedBy      []string // given, at the time when a master was last found
 	master         string
 	masterAs       string // the master's address as the cell names it
@@ -365,6 +369,10 @@ func (s *session) serve(k *link, vain int) (*conn, error) {
 		s.returnWithin = millis(alive.GetReturnWithinMs())
 		s.link, s.epoch, s.trouble = k, alive.GetEpoch(), ""
 		s.renew(sent, millis(alive.GetHeldMs())+millis(alive.GetLeftMs()))
+		if len(alive.GetServers()) > 0 {
+			s.members, s.membersHash = alive.Servers, alive.ServersHash
+			s.keepResolving(s.members)
+		}
 		s.mu.Unlock()
 		s.adjustStandby(k)
 		attached, immediate = true, false
@@ -473,7 +481,8 @@ func (s *session) awaitSilence(ctx context.Context) {
 func (s *session) keepAlive(immediate, newLink bool) *pb.ClientEnvelope {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	request := &pb.KeepAliveRequest{Header: s.header(), Immediate: immediate}
+	request := &pb.KeepAliveRequest{Header: s.header(), Immediate: immediate,
+		ServersHash: cmp.Or(s.membersHash, unknownMembersHash)}
 	if newLink {
 		request.CellId = s.cellID
 		request.BookmarkSlot, request.BookmarkMark = s.bookmark.slot, s.bookmark.mark

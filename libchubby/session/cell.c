@@ -75,26 +75,52 @@ struct bytes cell_known(const struct session *s)
 
 /* ---- a session and its cell ----------------------------------------------------------------- */
 
-static bool names(const struct reply *r, const struct server *v)
+static bool is_among(const struct server *v, const struct bytes *addresses, uint32_t count)
 {
-	for (uint32_t i = 0; i < r->find_master.server_count; i++) {
-		if (bytes_equal(r->find_master.servers[i], bytes_of_text(v->address)))
+	for (uint32_t i = 0; i < count; i++) {
+		if (bytes_equal(addresses[i], bytes_of_text(v->address)))
 			return true;
 	}
 	return false;
 }
 
-/* Notes the members that the answer names. A server of the application that belonged to the cell
- * under another address still does. */
-static void members_told(struct session *s, struct server *teller, const struct reply *r)
+static bool names(const struct reply *r, const struct server *v)
 {
+	return is_among(v, r->find_master.servers, r->find_master.server_count);
+}
+
+/* A server of the application that belonged to the cell under another address still does. */
+static void members_replace(struct session *s, const struct bytes *addresses, uint32_t count)
+{
+	uint32_t index;
+
+	for (uint32_t i = 0; i < count; i++)
+		(void)server_learn(s, addresses[i], &index);
 	for (uint32_t i = 0; i < s->server_count; i++) {
 		struct server *v = &s->servers[i];
+		const bool is_member = is_among(v, addresses, count);
 
-		v->member = names(r, v);
+		if (is_member != v->member)
+			s->servers_hash = 0;
+		v->member = is_member;
 		v->own = v->member || (v->own && i < s->given_count);
 	}
+}
+
+/* The teller may lag behind the master, so after a change the next KeepAlive asks again. */
+static void members_told(struct session *s, struct server *teller, const struct reply *r)
+{
+	teller->named_ns = s->now_ns; /* A new member must not replace it in a full table. */
+	members_replace(s, r->find_master.servers, r->find_master.server_count);
 	teller->own = true;
+}
+
+void cell_kept_alive(struct session *s, const struct reply *r)
+{
+	if (r->keep_alive.server_count == 0)
+		return;
+	members_replace(s, r->keep_alive.servers, r->keep_alive.server_count);
+	s->servers_hash = r->keep_alive.servers_hash;
 }
 
 /* Whether another cell answers for that replica, under its own address or another one. */
@@ -216,6 +242,7 @@ void cell_joined(struct session *s, const struct reply *r)
 void cell_forget(struct session *s)
 {
 	s->cell_id = s->wanted;
+	s->servers_hash = 0;
 	for (uint32_t i = 0; i < s->server_count; i++)
 		s->servers[i].own = s->servers[i].member = s->servers[i].foreign = false;
 }

@@ -35,6 +35,8 @@ void keepalive_send(struct session *s, bool immediate)
 
 	session_header(s, &r);
 	r.keep_alive.immediate = immediate;
+	r.keep_alive.servers_hash = s->servers_hash != 0 ? s->servers_hash
+							 : WIRE_SERVERS_HASH_UNKNOWN;
 	cache_ask(s, &r);
 	if (s->link_state == LINK_ATTACHING) {
 		r.cell_id = cell_known(s);
@@ -311,6 +313,7 @@ static void kept_alive(struct session *s, const struct reply *r)
 		s->vouched_ns = s->now_ns;
 	}
 	s->keepalive_id = 0;
+	cell_kept_alive(s, r);
 	link_epoch_told(s, r->epoch);
 	cache_kept_alive(s, sent_ns, r);
 	if (attaching) {

@@ -86,6 +86,8 @@ bool cell_is_other(struct session *s, struct server *v, const struct reply *r);
 bool cell_ends(struct session *s);
 /* The master has made the session. */
 void cell_joined(struct session *s, const struct reply *r);
+/* Takes the members from the answer to a KeepAlive, if it names them. */
+void cell_kept_alive(struct session *s, const struct reply *r);
 /* Notes that the session belongs to no cell. */
 void cell_forget(struct session *s);
 /* A new search begins: servers may have moved since the last one. */

@@ -63,12 +63,18 @@ const char *session_server(const struct session *s, uint32_t server)
 	return s->servers[server].address;
 }
 
-const char *session_needed_server(const struct session *s, uint32_t server)
+uint32_t session_needed_servers(const struct session *s,
+				const char *ret_addresses[SESSION_SERVERS_MAX])
 {
-	if ((s->state != SESSION_SAFE && s->state != SESSION_JEOPARDY) || server >= s->server_count)
-		return NULL;
-	return server < s->given_count || s->servers[server].member ? s->servers[server].address
-								    : NULL;
+	uint32_t count = 0;
+
+	if (s->state != SESSION_SAFE && s->state != SESSION_JEOPARDY)
+		return 0;
+	for (uint32_t i = 0; i < s->server_count; i++) {
+		if (i < s->given_count || s->servers[i].member)
+			ret_addresses[count++] = s->servers[i].address;
+	}
+	return count;
 }
 
 void session_observe(struct session *s,

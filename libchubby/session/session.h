@@ -289,9 +289,11 @@ uint32_t session_calls_sent(const struct session *s);
 /* The end of the lease on this side; 0 before there is one. */
 int64_t session_lease_end(const struct session *s);
 const char *session_server(const struct session *s, uint32_t server);
-/* Returns the address of that server if the session exists, and may need the server in a failover;
- * otherwise NULL. Any index is allowed. The result changes only with an answer or a new state. */
-const char *session_needed_server(const struct session *s, uint32_t server);
+/* Lists the addresses that the session may need in a failover, and returns their number, which is 0
+ * unless the session exists. The list changes only with a new state, the answer to a question, or
+ * a KeepAlive reply that names the members. */
+uint32_t session_needed_servers(const struct session *s,
+				const char *ret_addresses[SESSION_SERVERS_MAX]);
 /* After SESSION_CONNECT, returns whether an unanswered handshake with that server has become
  * unnecessary. Any index is allowed. */
 bool session_spares_server(const struct session *s, uint32_t server);

@@ -224,7 +224,8 @@ struct session {
 	struct server servers[SESSION_SERVERS_MAX];
 	struct trials trials;
 	uint32_t server_count;
-	uint32_t given_count; /* the application named the first of them, the cell all others */
+	uint32_t given_count;  /* the application named the first of them, the cell all others */
+	uint64_t servers_hash; /* of the members, if a KeepAlive has named them last; else 0 */
 	enum contact (*contact)(const void *context, const char *address); /* may be NULL */
 	const void *contact_context;
 	int64_t dialled_ns; /* when a question or a link last needed a new connection */

@@ -49,6 +49,8 @@
 #define WIRE_CONTENDERS_MARK_BYTES 16
 #define WIRE_WITHIN_MAX 16 /* sessions around a session */
 #define WIRE_SERVERS_MAX 16
+/* A KeepAlive with this `servers_hash` asks for the members. No list has this hash. */
+#define WIRE_SERVERS_HASH_UNKNOWN 1u
 #define WIRE_CELL_ID_BYTES 16
 #define WIRE_CLAIM_ID_MAX_BYTES 128
 #define WIRE_CLAIM_REALM_MAX_BYTES 64
@@ -455,6 +457,7 @@ struct request {
 			bool reads_cache, cache_ended;
 			uint64_t cache_hits, cache_misses;
 			struct wire_bookmark bookmark;
+			uint64_t servers_hash; /* 0: the client does not follow the members */
 		} keep_alive;
 		struct {
 			struct bytes path;
@@ -887,7 +890,10 @@ struct reply {
 			const struct wire_invalidation *invalidations;
 			int64_t cache_ns;         /* 0: no cache lease */
 			int64_t return_within_ns; /* for clients that lose this master */
-		} keep_alive;                     /* with epoch, and revision: see the protocol */
+			uint32_t server_count;    /* 0: the members are not included */
+			const struct bytes *servers;
+			uint64_t servers_hash;
+		} keep_alive; /* with epoch, and revision: see the protocol */
 		struct {
 			struct bytes handle;
 			bool created;

@@ -42,6 +42,9 @@ static const struct field keep_alive_rows[] = {
 	MS_DOWN(KeepAliveReply, return_within_ms, reply, keep_alive.return_within_ns),
 	REVISION(KeepAliveReply),
 	MS_DOWN(KeepAliveReply, cache_ms, reply, keep_alive.cache_ns),
+	TEXTS(KeepAliveReply, servers, reply, keep_alive.servers, keep_alive.server_count,
+	      WIRE_SERVERS_MAX),
+	FIXED64(KeepAliveReply, servers_hash, reply, keep_alive.servers_hash),
 };
 
 static const struct field open_rows[] = {

@@ -63,6 +63,7 @@ static const struct field keep_alive_rows[] = {
 	BOOL(KeepAliveRequest, cache_ended, request, keep_alive.cache_ended),
 	U64(KeepAliveRequest, bookmark_slot, request, keep_alive.bookmark.slot),
 	FIXED64(KeepAliveRequest, bookmark_mark, request, keep_alive.bookmark.mark),
+	FIXED64(KeepAliveRequest, servers_hash, request, keep_alive.servers_hash),
 };
 
 static const struct field end_session_rows[] = {

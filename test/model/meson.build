@@ -75,6 +75,7 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'shard_gate': ['calls', 'delays', 'holds', 'answers', 'returns', 'limits', 'outlasts'],
     'shard_handover': ['keeps', 'earlier', 'yields', 'announces', 'stays', 'returns'],
     'resync': ['holds', 'earliest', 'absence', 'parent'],
+    'member_list': ['repeats', 'resets', 'recomputes'],
     'horizon': ['leased', 'echoes', 'margin', 'fresh', 'boots', 'applies'],
     'restore_wait': ['bars', 'stored', 'continues', 'slows', 'compares', 'logs', 'repeats',
       'grants'],

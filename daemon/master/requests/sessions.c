@@ -102,6 +102,7 @@ void keepalive_request(struct master *m, struct inbound *in)
 							  in->at->now_ns + l->granted_ns / 4);
 	l->phase = (uint8_t)bytes_hash(in->r->from);
 	l->polls = in->r->keep_alive.immediate;
+	l->servers_hash = in->r->keep_alive.servers_hash;
 	silent_remove(&m->sessions, l);
 	/* If the end of the session is on its way into the log, that will answer the KeepAlive. If
 	 * this mastership is over before, the next master may still know the session. */

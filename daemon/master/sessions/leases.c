@@ -388,6 +388,7 @@ void keepalive_answer(struct master *m, const struct moment *at, struct lease *l
 	r.keep_alive.return_within_ns = return_within_ns(m);
 	r.keep_alive.events = lost_locks_take(m, l, &r.keep_alive.event_count);
 	cache_answer(m, at, l, &r);
+	servers_answer(m, l->servers_hash, &r);
 	if (c->stream.n == l->stream.n)
 		r.revision = watches_delivered_until(m, l);
 	l->got_all_pushes = true;

@@ -2,8 +2,11 @@
 #include "apps/cacher.h"
 #include "scenario/scenario.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "session/session_internal.h"
 
 bool words_next_is(struct words *t, const char *text)
 {
@@ -225,11 +228,23 @@ static bool all_idle(const struct world *w)
 	return true;
 }
 
-static bool app_condition(const struct sim_scenario *s, const struct sim_app *a, struct words *t,
+static bool app_knows(const struct sim_app *a, const struct host *h)
+{
+	char address[16];
+
+	snprintf(address, sizeof(address), "r%u:1", h->id.n);
+	for (uint32_t i = 0; a->alive && i < a->session->server_count; i++)
+		if (strcmp(session_server(a->session, i), address) == 0)
+			return a->session->servers[i].member;
+	return false;
+}
+
+static bool app_condition(struct sim_scenario *s, const struct sim_app *a, struct words *t,
 			  bool *ret_true)
 {
 	enum session_state state = a->alive ? session_state(a->session) : SESSION_CLOSED;
 	const char *word = words_take(t);
+	struct host *h;
 	uint32_t node;
 
 	if (word == NULL)
@@ -240,6 +255,8 @@ static bool app_condition(const struct sim_scenario *s, const struct sim_app *a,
 		*ret_true = a->alive && sim_app_holds(a, node);
 	else if (strcmp(word, "waits") == 0 && words_node(t, &node))
 		*ret_true = a->alive && a->handles[node].busy && a->handles[node].acquires;
+	else if (strcmp(word, "knows") == 0 && words_host(s, t, &h))
+		*ret_true = app_knows(a, h);
 	else if (strcmp(word, "idle") == 0)
 		*ret_true = app_idle(a);
 	else if (strcmp(word, "safe") == 0)

@@ -65,6 +65,41 @@ static void a_server_moves(void **state)
 	world_free(&w);
 }
 
+static struct reply renew_knowing(struct world *w, struct session_id s, uint64_t hash)
+{
+	struct request r = {.kind = MESSAGE_KEEP_ALIVE,
+			    .session = s,
+			    .keep_alive = {.immediate = true, .servers_hash = hash}};
+	const struct reply reply = *world_call(w, 1, &r);
+
+	assert_int_equal(reply.error, ERROR_OK);
+	return reply;
+}
+
+/* Property: a KeepAlive gets the members if it asks for them, until its list is current. */
+static void members_are_sent_until_known(void **state)
+{
+	struct session_id s;
+	struct world w;
+	uint64_t hash;
+
+	(void)state;
+	world_new(&w);
+	world_begin(&w);
+	s = world_session(&w, 1);
+	assert_int_equal(renew_knowing(&w, s, 0).keep_alive.server_count, 0);
+	hash = renew_knowing(&w, s, WIRE_SERVERS_HASH_UNKNOWN).keep_alive.servers_hash;
+	assert_true(hash > WIRE_SERVERS_HASH_UNKNOWN);
+	assert_int_equal(renew_knowing(&w, s, hash).keep_alive.server_count, 0);
+	master_server_moved(w.master, (struct replica_id){2}, bytes_of_text("renamed:7401"));
+	/* The first answer may have been lost. */
+	for (int i = 0; i < 2; i++)
+		assert_true(renew_knowing(&w, s, hash).keep_alive.server_count > 0);
+	hash = renew_knowing(&w, s, hash).keep_alive.servers_hash;
+	assert_int_equal(renew_knowing(&w, s, hash).keep_alive.server_count, 0);
+	world_free(&w);
+}
+
 /* A session whose master is one no more. */
 static struct session_id orphan(struct world *w)
 {
@@ -176,9 +211,13 @@ static void cells_are_told_apart(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(find_master_is_held), cmocka_unit_test(master_names_itself),
-		cmocka_unit_test(a_server_moves),      cmocka_unit_test(early_session_is_kept),
-		cmocka_unit_test(newer_stream_wins),   cmocka_unit_test(cells_are_told_apart),
+		cmocka_unit_test(find_master_is_held),
+		cmocka_unit_test(master_names_itself),
+		cmocka_unit_test(a_server_moves),
+		cmocka_unit_test(early_session_is_kept),
+		cmocka_unit_test(newer_stream_wins),
+		cmocka_unit_test(cells_are_told_apart),
+		cmocka_unit_test(members_are_sent_until_known),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

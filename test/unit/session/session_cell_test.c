@@ -552,6 +552,67 @@ static void calls_wait_for_the_servers_from_dns(void **state)
 	end(&c);
 }
 
+/* ---- members that change -------------------------------------------------------------------- */
+
+static bool needs(const struct client *c, const char *address)
+{
+	const char *needed[SESSION_SERVERS_MAX];
+	const uint32_t count = session_needed_servers(c->s, needed);
+
+	for (uint32_t i = 0; i < count; i++) {
+		if (strcmp(needed[i], address) == 0)
+			return true;
+	}
+	return false;
+}
+
+static void members_follow_the_latest_answer(void **state)
+{
+	const struct bytes members[] = {bytes_of_text("a:1"), bytes_of_text("f:6")};
+	const char *const same[] = {"f:6", "a:1"};
+	const char *const lagging[] = {"a:1", "g:7"};
+	struct reply r = {.kind = MESSAGE_KEEP_ALIVE,
+			  .epoch = {3},
+			  .keep_alive = {.left_ns = LEASE,
+					 .server_count = 2,
+					 .servers = members,
+					 .servers_hash = 99}};
+	struct connected l;
+	struct client c;
+
+	(void)state;
+	l = begin_session(&c);
+	message(&c, l.link, l.keepalive, &r);
+	assert_true(needs(&c, "f:6"));
+	assert_true(needs(&c, "e:5")); /* The application has named it. */
+	assert_int_equal(c.count, 1); /* The link only carries the next KeepAlive. */
+	assert_int_equal(sent(&c, MESSAGE_KEEP_ALIVE)->request.keep_alive.servers_hash, 99);
+
+	r.keep_alive.server_count = 0;
+	r.keep_alive.servers_hash = 0;
+	message(&c, l.link, sent(&c, MESSAGE_KEEP_ALIVE)->call_id, &r);
+	assert_true(needs(&c, "f:6"));
+	assert_int_equal(sent(&c, MESSAGE_KEEP_ALIVE)->request.keep_alive.servers_hash, 99);
+
+	/* A failover does not make the master send the same list to each session again. */
+	session_link_lost(c.s, c.now, l.link, NULL);
+	look(&c);
+	names_master(&c, find(&c, SESSION_ASK)->question, OURS, "f:6", same, 2);
+	assert_int_equal(sent(&c, MESSAGE_KEEP_ALIVE)->request.keep_alive.servers_hash, 99);
+
+	/* A search takes the list of any replica, so the master must send its own again. */
+	session_link_lost(c.s, c.now, find(&c, SESSION_CONNECT)->link, NULL);
+	c.now += NS_PER_S;
+	session_tick(c.s, c.now);
+	look(&c);
+	names_master(&c, find(&c, SESSION_ASK)->question, OURS, "g:7", lagging, 2);
+	assert_true(needs(&c, "g:7"));
+	assert_false(needs(&c, "f:6"));
+	assert_int_equal(sent(&c, MESSAGE_KEEP_ALIVE)->request.keep_alive.servers_hash,
+			 WIRE_SERVERS_HASH_UNKNOWN);
+	end(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -574,6 +635,7 @@ int main(void)
 		cmocka_unit_test(other_ids_than_the_wanted_one_are_passed_over),
 		cmocka_unit_test(wanted_id_outlasts_the_session),
 		cmocka_unit_test(calls_wait_for_the_servers_from_dns),
+		cmocka_unit_test(members_follow_the_latest_answer),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,6 +39,8 @@ final class Session extends Recoverable {
     private static final int WAIT_MIN_MS = 200;
     private static final int PROBE_INTERVAL_MS = 500;
     private static final int PROBE_TIMEOUT_MS = 4500;
+    /** A KeepAlive with this hash asks for the members, because no list has it. */
+    private static final long UNKNOWN_MEMBERS_HASH = 1;
     /** A search starts over after this time, with all settings of the current route. */
     private static final Duration SEARCH_TIME = Duration.ofSeconds(15);
 
@@ -53,6 +55,7 @@ final class Session extends Recoverable {
     /** Why the lease cannot be renewed, while a certificate is rejected; otherwise null. */
     volatile String certificateRefusal;
     List<String> members = List.of();
+    private long membersHash = UNKNOWN_MEMBERS_HASH;
     /** The servers of the route through which a master was last found. */
     List<String> reachedBy = List.of();
     volatile ByteString cellId = ByteString.EMPTY;
@@ -385,7 +388,8 @@ final class Session extends Recoverable {
     private void keepAlive() {
         Moment sent = Moment.now();
         Wire.KeepAliveRequest.Builder request = Wire.KeepAliveRequest.newBuilder()
-                .setHeader(header()).setImmediate(true).setCellId(cellId);
+                .setHeader(header()).setImmediate(true).setCellId(cellId)
+                .setServersHash(membersHash);
         if (!isReady) {
             // The news of a lost lock may have been lost with the old link.
             handles.values().forEach(handle -> handle.nameIfHeld(request));
@@ -406,6 +410,11 @@ final class Session extends Recoverable {
             returnWithinMs = reply.getReturnWithinMs();
             reply.getEventsList().forEach(this::heard);
             renew(sent, (long) reply.getHeldMs() + reply.getLeftMs());
+            if (reply.getServersCount() > 0) {
+                members = reply.getServersList();
+                membersHash = reply.getServersHash();
+                keepResolving();
+            }
         });
     }
 
@@ -483,6 +492,9 @@ final class Session extends Recoverable {
         link.onEnd = this::dropLink;
         lastAddress = link.address;
         masterAddress = reply.getAddress();
+        if (!members.equals(reply.getServersList())) {
+            membersHash = UNKNOWN_MEMBERS_HASH;
+        }
         members = reply.getServersList();
         epoch = reply.getEpoch();
         needsMaster = false;
