@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/time.h"
 #include "support/config.h"
+#include "support/name_refresh.h"
 #include "support/route_refresh.h"
 #include "support/tls_choice.h"
 #include "transport/transport.h"
@@ -22,6 +23,7 @@ struct cell_link {
 	char host[256];
 	int64_t connect_ns;
 	struct route_refresh refresh;
+	struct name_refresh names;
 	struct server_list servers; /* as configured at the start */
 	struct transport *transport;
 	struct transport_user *user; /* owned; each session has its own */
@@ -69,6 +71,7 @@ enum error cell_link_open(const struct cell_link_settings *settings, struct cell
 	l->command = mem_strdup(settings->command);
 	l->connect_ns = settings->connect_ns;
 	l->search_at_ns = TIME_NEVER;
+	l->names = NAME_REFRESH_IDLE;
 	arena_init(&l->message, TRANSPORT_ARENA_MAX_BYTES);
 	if (gethostname(l->host, sizeof(l->host) - 1) != 0)
 		l->host[0] = '\0';
@@ -157,6 +160,14 @@ static bool search_step(struct cell_link *l)
 					bytes_of_text(error.message));
 	}
 	return news != ROUTE_NO_NEWS;
+}
+
+static void names_step(struct cell_link *l)
+{
+	const char *servers[SESSION_SERVERS_MAX];
+	const uint32_t count = session_needed_servers(l->session, servers);
+
+	name_refresh_step(&l->names, clock_now_ns(), servers, count);
 }
 
 /* ---- sessions ------------------------------------------------------------------------------- */
@@ -299,6 +310,9 @@ static void event_give(struct cell_link *l, const struct transport_event *e)
 		session_link_replaced(l->session, now_ns, e->link);
 	else
 		session_link_lost(l->session, now_ns, e->link, &e->reply);
+	if (e->kind == TRANSPORT_ANSWER || e->reply.kind == MESSAGE_CREATE_SESSION ||
+	    e->reply.kind == MESSAGE_KEEP_ALIVE)
+		names_step(l);
 }
 
 enum cell_link_news cell_link_next(struct cell_link *l, int64_t deadline_ns)
@@ -308,6 +322,9 @@ enum cell_link_news cell_link_next(struct cell_link *l, int64_t deadline_ns)
 	arena_release(&l->message);
 	if (search_step(l))
 		return CELL_LINK_INPUT;
+	if (l->names.due_ns != TIME_NEVER && clock_now_ns() >= l->names.due_ns)
+		names_step(l);
+	deadline_ns = time_earlier(deadline_ns, l->names.due_ns);
 	transport_next(l->transport, time_earlier(deadline_ns, search_due_ns(l)), &e);
 	l->message = e.arena;
 	if (e.kind == TRANSPORT_READABLE)
