@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import json
 import socket
+import subprocess
 import time
 from typing import Any, Iterable, Iterator
 
@@ -105,7 +107,8 @@ class NamedScene(Scene):
     def wait_resolved(self, seconds: float = ANSWER_S) -> None:
         """Waits until DNS has told the driver the present address of every member."""
         def is_resolved() -> bool:
-            times = [self.names.answered_at.get((name_of(i), self.address_of(i))) for i in REPLICAS]
+            times = [self.names.answered_at.get((name_of(i), self.address_of(i)))
+                     for i in self.relays]
             return all(at and time.monotonic() - at > BOTH_FAMILIES_S for at in times)
         cells.wait_for("a lookup of every member", is_resolved, seconds)
 
@@ -124,6 +127,32 @@ class NamedScene(Scene):
         old = self.relays[i]
         self.listen(i, f"127.0.2.{i}")
         return old
+
+    def add_replica(self) -> int:
+        """Returns a new member when it votes. No client connection is disturbed."""
+        new, cell = len(self.relays) + 1, self.cell
+        self.listen(new, f"127.0.1.{new}")
+        cell.certify_replica(new)
+        added = self.tool("member", "add", cell.clients_at(new), cell.peers_at(new), "--json")
+        subprocess.run([cells.CHUBBYD, "join", "--data", cell.directory(new), "--from",
+                        self.direct(), "--token", json.loads(added.stdout)["token"],
+                        *cell.tls_options(new)[:2]], check=True, timeout=ANSWER_S)
+        master = self.direct()  # This needs the metrics of every replica that has been started.
+        cell.start(new)
+        cells.wait_for("the new replica to vote", lambda: any(
+            m["replica"] == new and m["voting"]
+            for m in json.loads(
+                cell.chubby("member", "--json", servers=master, check=False).stdout or "[]")))
+        return new
+
+    def hand_over(self, to: int) -> None:
+        """Moves the master, and breaks all connections, so that a client must dial that replica."""
+        def has_moved() -> bool:
+            if self.master() != to:
+                self.tool("handover", "to", str(to), "--timeout", "2s", check=False)
+            return self.master() == to
+        cells.wait_for(f"replica {to} to be the master", has_moved)
+        self.mend()
 
     def fail_over(self) -> None:
         """Kills the master, and breaks all connections, so that the driver must dial again."""

@@ -10,10 +10,12 @@ import socket
 import time
 from typing import Iterator
 
+from clients import CLIENTS
 from lib import cases, names_world
 from lib import cell as cells
 from lib.cases import case, nightly_case
-from names_scene import REPLICAS, SHARED_NAME, NamedScene, name_of
+from lib.http_gateway import HttpGateway
+from names_scene import PORT, REPLICAS, SHARED_NAME, NamedScene, name_of
 from scene import ANSWER_S, PATH, Program
 from suite import CLIENT, LONGEST_S, SOURCE
 
@@ -105,6 +107,35 @@ def learned_members(command: list[str]) -> None:
         d, token = hold(s, command, [name_of(s.master())])
         s.names.silent = True
         assert_survives_failover(s, d, token)
+
+
+@case
+def joined_member(command: list[str]) -> None:
+    """a holder reaches a master that has joined after its last search, while DNS is silent"""
+    with NamedScene().playing() as s:
+        d, token = hold(s, command, [name_of(s.master())])
+        new = s.add_replica()
+        s.wait_resolved(REFRESH_S / 2)
+        s.names.silent = True
+        s.hand_over(new)
+        s.assert_reconnects(d, token)
+        assert_exits(d)
+
+
+if CLIENT is CLIENTS["c"]:
+    @case
+    def gateway(_: list[str]) -> None:
+        """a gateway resolves old and new members too, and follows the master while DNS is silent"""
+        with NamedScene().playing() as s, HttpGateway(
+                s.cell, "--servers", f"{name_of(s.master())}:{PORT}") as g:
+            assert g.call("PUT", PATH, id="first", life="10m")[0] == 200
+            s.wait_resolved(REFRESH_S / 2)
+            new = s.add_replica()
+            s.wait_resolved(REFRESH_S / 2)
+            s.names.silent = True
+            s.hand_over(new)
+            cells.wait_for("the gateway to reach the new master",
+                           lambda: g.call("PATCH", PATH, id="first", life="10m")[0] == 200)
 
 
 @nightly_case
