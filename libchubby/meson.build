@@ -9,7 +9,7 @@ chubby_transport = static_library('chubby_transport',
   files(
     'transport/certificate_error.c', 'transport/connection.c', 'transport/credentials.c',
     'transport/descriptors.c', 'transport/dial.c', 'transport/http2.c', 'transport/mux.c',
-    'transport/openssl.c', 'transport/question.c', 'transport/race.c',
+    'transport/old_address.c', 'transport/openssl.c', 'transport/question.c', 'transport/race.c',
     'transport/shared_question.c', 'transport/standby.c', 'transport/tls.c',
     'transport/transport.c'),
   kwargs: part_options)

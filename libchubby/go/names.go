@@ -44,6 +44,7 @@ type nameEntry struct {
 	dueAt      time.Time // of the next background lookup
 	backoff    time.Duration
 	lastUse    uint64
+	cellID     []byte // only in the entry of a server, whose key includes the port
 }
 
 // A lookup is one call of the resolver, which all its users share.
@@ -172,6 +173,24 @@ func (t *nameTable) confirms(host, ip string, since time.Time) bool {
 	defer t.mu.Unlock()
 	e := t.entries[host]
 	return e != nil && !e.answeredAt.Before(since) && slices.Contains(e.ips, ip)
+}
+
+// noteCell remembers the cell to which these servers belong.
+func (t *nameTable) noteCell(id []byte, servers ...string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, server := range servers {
+		if hostName(server) != "" {
+			t.entry(server).cellID = id
+		}
+	}
+}
+
+// cellOf returns the ID of the cell to which a server last belonged, or nil.
+func (t *nameTable) cellOf(server string) []byte {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.entry(server).cellID
 }
 
 // keepResolving resolves the configured servers and these members in the background, until the

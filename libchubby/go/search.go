@@ -380,6 +380,20 @@ func (h *search) settleRace(r result) bool {
 	return hasAnswer
 }
 
+// checkCell keeps a new session from joining another cell that has taken over a remembered address.
+// Without TLS, only the cell's ID reveals that.
+func (h *search) checkCell(c *conn, reply *pb.FindMasterReply) error {
+	if len(reply.CellId) == 0 || hostName(c.address) == "" {
+		return nil
+	} else if !c.mayBeMisdirected(h.began) {
+		names.noteCell(reply.CellId, append([]string{c.address}, reply.Servers...)...)
+	} else if id := names.cellOf(c.address); h.id == 0 && h.route.id == nil && id != nil &&
+		!bytes.Equal(id, reply.CellId) {
+		return fail(errNoAnswer, "another cell answers at its former address %s", *c.ip.Load())
+	}
+	return nil
+}
+
 // receive reports whether the result comes from the master. If not, it plans the next questions.
 func (h *search) receive(r result) bool {
 	t, f := r.target, r.finding
@@ -388,6 +402,10 @@ func (h *search) receive(r result) bool {
 		return false
 	} else if f.err == nil && h.route.id != nil && !bytes.Equal(f.reply.CellId, h.route.id) {
 		f.err = fail(ErrWrongCell, "%s does not tell the id that the table of cells names", t.server)
+	} else if f.err == nil && h.route.tls == "" {
+		if f.err = h.checkCell(r.from, f.reply); f.err != nil {
+			f.reply = nil
+		}
 	}
 	if isAny(f.err, ErrWrongCell, ErrCertificate) && r.from.mayBeMisdirected(h.began) {
 		// The server is rejected, but that is no reason to give up on its name.

@@ -74,6 +74,7 @@ void connection_free(struct connection *c)
 	tls_destroy(c->tls);
 	buffer_release(&c->unsent);
 	told_release(&c->told);
+	free(c->recalled);
 	free(c->tls_directory);
 	free(c->address);
 	free(c);
@@ -247,6 +248,8 @@ struct connection *connection_to(struct transport_user *u, const char *address, 
 		bool takes = c->failed ? !c->served && now_ns < c->failed_ns + FAILED_NS
 				       : http2_takes_calls(c->http2);
 
+		if (leads_to(c, u, address, place))
+			(void)old_address_is_possible(c, false); /* This may retire it. */
 		if (!leads_to(c, u, address, place) || !takes ||
 		    (for_link && connection_links(c) >= LINKS_PER_CONNECTION))
 			continue;
@@ -334,6 +337,10 @@ void connection_dial_on(struct connection *c, int64_t now_ns)
 		return;
 	case DIAL_CONNECTED:
 		c->places = c->dial->places;
+		if (c->dial->has_recalled)
+			c->recalled = mem_dup(&(struct recalled){c->dial->address,
+								 c->dial->reached},
+					      sizeof(*c->recalled));
 		c->sent_ns = c->dial->greeted ? now_ns : 0; /* its first bytes are on their way */
 		if (c->dial->greeted && c->tls == NULL)
 			http2_greeting_sent(c->http2);
@@ -521,7 +528,9 @@ static const char *receive_tls(struct connection *c, struct bytes received)
 				trouble = http2_receive(c->http2, (struct bytes){plain, size});
 			break;
 		case TLS_FAILED:
-			c->cause = tls_distrusts(c->tls) ? ERROR_UNAUTHENTICATED : ERROR_OK;
+			c->cause = tls_distrusts(c->tls) && !old_address_is_possible(c, false)
+					   ? ERROR_UNAUTHENTICATED
+					   : ERROR_OK;
 			/* The server may write the reason to its log. */
 			(void)send(c->source.fd, c->unsent.data, c->unsent.size, MSG_NOSIGNAL);
 			return tls_trouble(c->tls);

@@ -137,6 +137,7 @@ static void names_take(struct dial *d, int64_t now_ns)
 		d->shortage = f->lacks_thread ? SHORTAGE_THREADS : shortage_of(f->system_error);
 	if (f->count > 0) {
 		d->found = *f;
+		d->has_recalled |= f->trouble[0] != '\0';
 		d->tried = 0;
 		d->next_ns = now_ns;
 		place_choose(d);
@@ -153,7 +154,8 @@ static void names_recall(struct dial *d, int64_t now_ns)
 		return;
 	snprintf(d->trouble, sizeof(d->trouble),
 		 "its name cannot be resolved: DNS does not answer");
-	if (names_remembered(&d->address, &d->found))
+	d->has_recalled = names_remembered(&d->address, &d->found);
+	if (d->has_recalled)
 		place_choose(d);
 	else
 		d->next_ns = TIME_NEVER;
@@ -194,6 +196,7 @@ static void attempt_begin(struct transport *t, struct dial *d, struct attempt *a
 		return;
 	}
 	source_add(t, &attempt->source, fd, EPOLLOUT);
+	attempt->place = *p;
 	attempt->began_ns = now_ns;
 	attempt->connected_ns = 0;
 	attempt->greeted = false;
@@ -329,6 +332,7 @@ static int attempts_look(struct transport *t, struct dial *d, int64_t now_ns, st
 	source_remove(t, &taken->source, true);
 	*ret_tls = taken->tls;
 	d->greeted = taken->greeted;
+	d->reached = taken->place;
 	taken->tls = NULL;
 	d->under_way--;
 	return fd;

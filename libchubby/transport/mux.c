@@ -384,6 +384,7 @@ static bool part_take(struct lane *l, const struct lane_part *part, struct trans
 {
 	const char *trouble = NULL;
 	enum error e = ERROR_OK;
+	bool is_rejected;
 
 	if (part->envelope.size > 0)
 		e = wire_decode_server_envelope(part->envelope, &ret->arena, &ret->call_id,
@@ -391,9 +392,14 @@ static bool part_take(struct lane *l, const struct lane_part *part, struct trans
 	/* After the first answer, WRONG_CELL is about a path. */
 	if (!l->answered)
 		connection_check_cell(l->mux->connection, &ret->reply);
-	if (part->end || e != ERROR_OK) {
+	is_rejected = !l->answered && ret->reply.error == ERROR_WRONG_CELL &&
+		      l->mux->connection != NULL &&
+		      old_address_is_possible(l->mux->connection, true);
+	if (part->end || e != ERROR_OK || is_rejected) {
 		report_lost(l, ret);
-		if (e != ERROR_OK || ret->reply.error == ERROR_OK)
+		if (is_rejected)
+			report_trouble(old_address_trouble, ret);
+		else if (e != ERROR_OK || ret->reply.error == ERROR_OK)
 			report_trouble(part->end ? "it closed the session's stream"
 						 : "its response is malformed",
 				       ret);

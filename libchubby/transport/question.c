@@ -153,6 +153,7 @@ bool transport_ask(struct transport_user *u, const char *address, uint32_t place
 	q->user = u;
 	q->number = number;
 	q->kind = r->kind;
+	q->knows_cell = r->cell_id.size > 0;
 	q->asked_ns = clock_now_ns();
 	q->lease_end_ns = u->pace.lease_end_ns;
 	q->timer = (struct timer){.kind = TIMER_QUESTION, .owner = q};
@@ -168,6 +169,15 @@ bool transport_ask(struct transport_user *u, const char *address, uint32_t place
 
 /* ---- told ----------------------------------------------------------------------------------- */
 
+static bool is_rejected(struct question *q, const struct reply *r)
+{
+	if (q->kind != MESSAGE_FIND_MASTER || q->connection == NULL ||
+	    !old_address_rejects(q->connection, q->knows_cell, r))
+		return false;
+	snprintf(q->trouble, sizeof(q->trouble), "%s", old_address_trouble);
+	return true;
+}
+
 /* Reads the answer. False: no replica has answered. */
 static bool answer_take(struct question *q, struct arena *arena, struct reply *ret_reply)
 {
@@ -180,6 +190,8 @@ static bool answer_take(struct question *q, struct arena *arena, struct reply *r
 		e = wire_decode_reply(q->kind, message, arena, ret_reply, &trouble);
 		if (e != ERROR_OK)
 			*ret_reply = (struct reply){.error = e};
+		else if (is_rejected(q, ret_reply))
+			return false;
 		else
 			question_remember(q, message, ret_reply);
 		question_share(q, message);
@@ -187,7 +199,7 @@ static bool answer_take(struct question *q, struct arena *arena, struct reply *r
 	}
 	if (c->details.size > 0 &&
 	    wire_decode_status(buffer_view(&c->details), arena, ret_reply) == ERROR_OK)
-		return true;
+		return !is_rejected(q, ret_reply);
 	*ret_reply = (struct reply){.error = ERROR_UNIMPLEMENTED};
 	return c->status == GRPC_UNIMPLEMENTED;
 }

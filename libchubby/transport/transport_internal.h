@@ -4,6 +4,7 @@
  *   transport.c          the queue of events: epoll, posts, timers; users
  *   dial.c               connects to an address
  *   connection.c         connections to servers: their sockets, what is sent and received
+ *   old_address.c        distrusts a remembered address until DNS confirms it
  *   race.c               replaces a silent connection, if a new one is answered first
  *   http2.c              the gRPC calls on a connection, by nghttp2
  *   tls.c                TLS on a connection, by OpenSSL (openssl.c)
@@ -113,6 +114,7 @@ void transport_named(void *transport);
 struct connection;
 struct attempt {
 	struct source source;
+	struct names_place place;
 	int64_t began_ns;
 	int64_t connected_ns; /* 0: not yet */
 	struct tls *tls;      /* owned; NULL: none is wanted, or it is not connected */
@@ -129,11 +131,13 @@ struct dial {
 	struct address address;
 	struct lookup *lookup; /* owned; NULL: none is under way */
 	struct names_found found;
-	uint32_t place, places; /* number of the wanted address, or 0; count of addresses */
-	uint32_t tried;         /* attempts since `found` is known */
-	int64_t began_ns;       /* see dial_began() */
-	int64_t reached_ns;     /* when TCP first connected; 0: not yet */
-	int64_t all_tried_ns;   /* the time at which the last address was first tried */
+	bool has_recalled;          /* it has used remembered addresses */
+	struct names_place reached; /* by the connected socket */
+	uint32_t place, places;     /* number of the wanted address, or 0; count of addresses */
+	uint32_t tried;             /* attempts since `found` is known */
+	int64_t began_ns;           /* see dial_began() */
+	int64_t reached_ns;         /* when TCP first connected; 0: not yet */
+	int64_t all_tried_ns;       /* the time at which the last address was first tried */
 	struct attempt attempts[DIAL_ATTEMPTS_MAX]; /* under way */
 	uint32_t under_way;
 	int64_t next_ns, end_ns;
@@ -167,6 +171,12 @@ struct told {
 	int64_t at_ns;
 };
 
+/* The name and the address of a connection that was dialled without an answer from DNS. */
+struct recalled {
+	struct address name;
+	struct names_place place;
+};
+
 struct connection {
 	struct transport *transport;
 	struct connection **list; /* the list that contains it: of all users, or of its only user */
@@ -177,6 +187,7 @@ struct connection {
 	struct tls *tls;          /* owned; NULL as well until it is connected */
 	struct http2 *http2;      /* owned */
 	struct dial *dial;        /* owned; NULL: connected, or failed */
+	struct recalled *recalled; /* owned; NULL unless its address is unconfirmed */
 	struct source source;
 	struct reconnect_pace pace;                /* of its latest user */
 	struct connection *challenger, *incumbent; /* its opponent in a race; at most one is set */
@@ -246,6 +257,16 @@ void connection_free(struct connection *c);
 /* Sends on all connections that have something to send. */
 void connections_flush(struct transport *t);
 
+/* ---- old_address.c ---- */
+
+/* Whether DNS has not confirmed the connection's address. If the name has other addresses now, this
+ * retires the connection. `knows_cell`: the caller asks for a cell by its ID. */
+bool old_address_is_possible(struct connection *c, bool knows_cell);
+/* Whether this answer to FindMaster comes from another cell at an unconfirmed address. If so, this
+ * retires the connection. */
+bool old_address_rejects(struct connection *c, bool knows_cell, const struct reply *r);
+extern const char old_address_trouble[];
+
 /* ---- race.c ---- */
 
 /* Starts or continues the race of an established connection. */
@@ -271,6 +292,7 @@ struct question {
 	struct connection *connection; /* NULL: the question has its result */
 	uint64_t number;
 	enum message_kind kind;
+	bool knows_cell; /* the request has a cell ID */
 	int64_t asked_ns, timeout_ns;
 	int64_t lease_end_ns; /* of its user, when it was asked */
 	struct timer timer;

@@ -61,7 +61,8 @@ endforeach
 # Go with its race detector, and above all a JVM, need much CPU time, so CI runs only these cases.
 foreach client, in_ci : {
   'c': [],
-  'go': ['learned_members', 'joined_member', 'nxdomain', 'wrong_certificate', 'first_address_frozen'],
+  'go': ['learned_members', 'joined_member', 'nxdomain', 'wrong_certificate', 'new_session',
+    'first_address_frozen'],
   'java': ['learned_members', 'joined_member', 'first_address_frozen'],
 }
   words = [cell_run, files('names_test.py'), '--client', client]

@@ -1,26 +1,29 @@
 """A running client never needs DNS to keep its session, and follows addresses that change.
 
-docs/design.md states the rule under "Host names". suite.py describes the options, except that all
-cases but one use TLS. Each case has its own cell, network and DNS server: see names_scene.py.
+docs/design.md states the rule under "Host names". suite.py describes the options, except that
+cases use TLS unless they say otherwise. Each case has its own cell, network and DNS server: see
+names_scene.py.
 """
 from __future__ import annotations
 
 import contextlib
 import socket
 import time
-from typing import Iterator
+from typing import Iterable, Iterator
 
 from clients import CLIENTS
 from lib import cases, names_world
 from lib import cell as cells
 from lib.cases import case, nightly_case
 from lib.http_gateway import HttpGateway
+from lib.relay import Relay
 from names_scene import PORT, REPLICAS, SHARED_NAME, NamedScene, name_of
-from scene import ANSWER_S, PATH, Program
+from scene import ANSWER_S, PATH, Program, never
 from suite import CLIENT, LONGEST_S, SOURCE
 
 MEMBERS = [name_of(i) for i in REPLICAS]
 FIRST_LOOKUP_S, REFRESH_S = 1, 30
+FRESH_S = 1  # For this time, a new session may trust an answer from DNS.
 LATE_S = 0.6  # A client dials the remembered addresses before such an answer arrives.
 SLOW_S = 4  # The system's resolver waits for 5 s.
 
@@ -203,19 +206,26 @@ def moved_with_slow_dns(command: list[str]) -> None:
         assert_exits(d)
 
 
+def take_over(s: NamedScene, moved: Iterable[int], port: int) -> list[Relay]:
+    """Moves these replicas. Returns the relays at their old addresses, which lead to the port."""
+    relays = [s.move(i) for i in moved]
+    for relay in relays:
+        relay.to, relay.accepted = port, 0
+    for relay in relays:
+        relay.mend()
+    return relays
+
+
 def assert_passes_over(s: NamedScene, command: list[str], moved: list[int]) -> None:
     """Another cell of the same name takes over the addresses of these replicas. DNS tells their new
-    addresses only after the driver has dialled an old one."""
+    addresses only after the driver has dialled the old ones."""
     with cells.Cell(1, tls=s.cell.tls, web=False) as other:
         d, token = hold(s, command, MEMBERS)
         s.names.delay_s = LATE_S
         s.names.open.clear()
-        relays = [s.move(i) for i in moved]
-        for relay in relays:
-            relay.to, relay.accepted = other.base + 1, 0
-        for relay in relays:
-            relay.mend()
-        cells.wait_for("a connection to an old address", lambda: any(r.accepted for r in relays))
+        relays = take_over(s, moved, other.base + 1)
+        cells.wait_for("a connection to each old address", lambda: all(r.accepted for r in relays))
+        time.sleep(LATE_S)  # The other cell answers meanwhile.
         s.names.open.set()
         s.assert_reconnects(d, token)
         assert not other.locks(), cases.violated(f"the other cell has granted {other.locks()}")
@@ -237,6 +247,45 @@ def other_cell(command: list[str]) -> None:
         assert_passes_over(s, command, [master])
         # A master that its clients cannot reach hands over, which would hide the fault.
         cases.assert_timely(s.master() == master, "there was an election")
+
+
+@case
+def other_cell_everywhere(command: list[str]) -> None:
+    """without TLS, another cell at all old addresses does not end the session while DNS is late"""
+    with NamedScene(tls=False).playing() as s:
+        assert_passes_over(s, command, list(REPLICAS))
+
+
+@case
+def swapped_addresses(command: list[str]) -> None:
+    """without TLS, a holder leaves a follower that has taken over the master's old address"""
+    with NamedScene(tls=False, master_lease_ms=cells.LEASE_MS).playing() as s:
+        master = s.master()
+        d, token = hold(s, command, MEMBERS)
+        s.names.delay_s = LATE_S
+        take_over(s, [master], s.cell.base + s.followers()[0])
+        s.assert_reconnects(d, token)
+        cases.assert_timely(s.master() == master, "there was an election")
+        assert_exits(d)
+
+
+@case
+def new_session(command: list[str]) -> None:
+    """without TLS or DNS, a client's next session does not join another cell at an old address"""
+    with NamedScene(tls=False).playing() as s, cells.Cell(1, tls=False, web=False) as other:
+        d, _ = hold(s, command, MEMBERS)
+        s.names.error = names_world.SERVFAIL
+        s.tool("session", "end", str(s.who()["holders"][0]["session"]))
+        d.expect("a", "lost")
+        time.sleep(2 * FRESH_S)
+        relays = take_over(s, REPLICAS, other.base + 1)
+        d.send("lock", "b", f"{PATH}-b")
+        cells.wait_for("a connection to an old address", lambda: any(r.accepted for r in relays))
+        time.sleep(2 * LATE_S)  # The other cell answers meanwhile.
+        never(other.locks(), "the other cell has granted the lock")
+        s.names.error = 0
+        assert [d.granted("b")] == s.tokens(f"{PATH}-b")
+        assert_exits(d)
 
 
 # ---- a name has several addresses ----------------------------------------------------------------

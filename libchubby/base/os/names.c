@@ -13,6 +13,7 @@
 #include <utlist.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/os/service.h"
 #include "base/os/thread.h"
 #include "base/time.h"
@@ -69,6 +70,7 @@ struct host {
 	struct address address;
 	struct names_found found; /* with a count of 0, if the host was never found */
 	uint64_t found_by;        /* the number of that lookup */
+	uint64_t owner;           /* see names_owner() */
 	uint64_t used;            /* the value of `sequence` at its latest use */
 	int64_t refreshed_ns;     /* when names_refresh() was last due */
 	int64_t retry_ns;         /* the pause after that while it has no address; 0: never due */
@@ -137,6 +139,25 @@ bool names_remembered(const struct address *a, struct names_found *ret_found)
 		*ret_found = h->found;
 	pthread_mutex_unlock(&memory_mutex);
 	return is_known;
+}
+
+void names_owner_set(const struct address *a, uint64_t owner)
+{
+	pthread_mutex_lock(&memory_mutex);
+	host_find_or_add(a)->owner = owner;
+	pthread_mutex_unlock(&memory_mutex);
+}
+
+uint64_t names_owner(const struct address *a)
+{
+	const struct host *h;
+	uint64_t owner;
+
+	pthread_mutex_lock(&memory_mutex);
+	h = host_find(a);
+	owner = h != NULL ? h->owner : 0;
+	pthread_mutex_unlock(&memory_mutex);
+	return owner;
 }
 
 /* Gives the result of a lookup the latest addresses of its host, and keeps its error. */
@@ -405,6 +426,7 @@ static void *lookup_main(void *argument)
 	}
 	if (l->service != NULL && l->service->result == SERVICE_FOUND)
 		service_remember(l->address.host, l->service->servers);
+	f.found_ns = clock_now_ns();
 	remember(l, &f);
 	recall(&l->address, &f);
 	running_remove(l);

@@ -38,6 +38,7 @@ struct names_found {
 	bool unanswered;                   /* no DNS server answered in time */
 	bool lacks_thread;                 /* the system gave none for the lookup */
 	int system_error;                  /* errno after a lookup that has failed */
+	int64_t found_ns;                  /* when the lookup ended */
 	uint32_t count;
 	struct names_place places[NAMES_PLACES_MAX]; /* in the order in which to try them */
 };
@@ -67,6 +68,9 @@ void lookup_end(struct lookup *l);
 /* Returns the addresses that were found last, for callers that do not want to wait for a slow
  * answer. False: the host was never found. Any thread may call this. */
 bool names_remembered(const struct address *a, struct names_found *ret_found);
+/* The caller may remember with a host who answers there, as any number. 0: that is not known. */
+void names_owner_set(const struct address *a, uint64_t owner);
+uint64_t names_owner(const struct address *a);
 /* Keeps the remembered addresses of a host name fresh: begins a lookup in the background if one is
  * due. Returns when to call this again. All callers in the process share one schedule. */
 int64_t names_refresh(const struct address *a, int64_t now_ns);

@@ -1,5 +1,6 @@
 package chubby;
 
+import com.google.protobuf.ByteString;
 import java.net.InetAddress;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -29,6 +30,8 @@ final class HostTable {
     private static final long NEVER = Long.MIN_VALUE;
 
     private final Map<String, Entry> entries = new LinkedHashMap<>(16, 0.75f, true);
+    /** The cell to which each server last belonged. The key includes the port. */
+    private final Map<String, ByteString> cellIds = new LinkedHashMap<>(16, 0.75f, true);
     private final Function<String, Supplier<List<InetAddress>>> resolvers;
 
     HostTable(Function<String, Supplier<List<InetAddress>>> resolvers) {
@@ -41,6 +44,17 @@ final class HostTable {
             entries.remove(entries.keySet().iterator().next());
         }
         return entries.computeIfAbsent(host, name -> new Entry(resolvers.apply(name)));
+    }
+
+    synchronized void noteCell(String server, ByteString cellId) {
+        cellIds.put(server, cellId);
+        if (cellIds.size() > NAMES_MAX) {
+            cellIds.remove(cellIds.keySet().iterator().next());
+        }
+    }
+
+    synchronized boolean belongedToOtherCell(String server, ByteString cellId) {
+        return !cellIds.getOrDefault(server, cellId).equals(cellId);
     }
 
     /** One name. At most one lookup of it is in flight. */

@@ -470,13 +470,33 @@ final class Search extends Recoverable {
 
     /** A server that has taken over an old address is no reason to give up on the name. */
     private Wire.Error discount(Server server, Wire.Error why) {
-        long sinceMs = session.exists() ? beganMs : beganMs - Endpoint.FRESH_MAX_MS;
         boolean isRefusal = why.getCode() == Wire.Code.WRONG_CELL
                 || why.getCode() == Wire.Code.UNAUTHENTICATED
                 || why.getCode() == Wire.Code.PERMISSION_DENIED;
-        return isRefusal && cell.endpoint(server.address).isInDoubt(server.target, sinceMs)
+        return isRefusal && isInDoubt(server)
                 ? Link.error(Wire.Code.UNAVAILABLE, "at its former address: " + why.getMessage())
                 : why;
+    }
+
+    private boolean isInDoubt(Server server) {
+        return cell.endpoint(server.address).isInDoubt(server.target,
+                session.exists() ? beganMs : beganMs - Endpoint.FRESH_MAX_MS);
+    }
+
+    /**
+     * Keeps a new session from joining another cell that has taken over a remembered address.
+     * Without TLS, only the cell's ID reveals that.
+     */
+    private boolean isTakenOver(Server server, FindMasterReply found) {
+        ByteString id = found.getCellId();
+        if (route.tls() != null || id.isEmpty() || Endpoint.hostName(server.address) == null) {
+            return false;
+        } else if (isInDoubt(server)) {
+            return cellId.isEmpty() && HostTable.shared.belongedToOtherCell(server.address, id);
+        }
+        HostTable.shared.noteCell(server.address, id);
+        found.getServersList().forEach(member -> HostTable.shared.noteCell(member, id));
+        return false;
     }
 
     /** Leaves an IP address that the server's name no longer has. */
@@ -705,6 +725,10 @@ final class Search extends Recoverable {
         } else if (!route.id().isEmpty() && !route.id().equals(found.getCellId())) {
             note(server, Link.error(Wire.Code.WRONG_CELL,
                     "its cell has not the id that the table of cells names"), false);
+        } else if (isTakenOver(server, found)) {
+            server.cellId = ByteString.EMPTY;
+            note(server, Link.error(Wire.Code.UNAVAILABLE,
+                    "another cell answers at its former address"), false);
         } else if (isMisadvertised(server, found)) {
             note(server, Link.error(Wire.Code.WRONG_CELL,
                     "the cell advertises this address, but another cell answers there"), false);
