@@ -25,7 +25,7 @@ type dialer struct {
 
 	admission sync.Once
 	refusal   error         // of admit
-	turn      chan struct{} // has an item during the first addressDelay of a handshake
+	turn      chan struct{} // has an item while a handshake has its head start
 }
 
 // An attempt is the outcome of dialling one address.
@@ -199,7 +199,7 @@ func (d *dialer) greet(ctx context.Context, socket net.Conn) (_ net.Conn, err er
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	endTurn := time.AfterFunc(addressDelay, func() { <-d.turn })
+	endTurn := time.AfterFunc(max(addressDelay, d.handshakeGap), func() { <-d.turn })
 	defer func() {
 		if endTurn.Stop() && err != nil {
 			<-d.turn

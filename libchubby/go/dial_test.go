@@ -227,6 +227,17 @@ func TestNameIsListOfServers(t *testing.T) {
 	}
 }
 
+func TestCrowdStartsOneHandshakeAtATime(t *testing.T) {
+	newDNS(t).set("cell.test", "127.0.0.1", "127.0.0.2")
+	c := &conn{address: "cell.test:" + serveAt(t, nil, isMaster), handshakeGap: time.Hour}
+	ctx, cancel := context.WithTimeout(t.Context(), 4*addressDelay)
+	defer cancel()
+	if socket, err := c.openSocket(ctx, "", ""); err == nil {
+		_ = socket.Close()
+		t.Fatal("a second handshake began during the first")
+	}
+}
+
 // DNS answers only after the server at the former address has been asked twice.
 func TestFormerAddressIsTakenOver(t *testing.T) {
 	var server atomic.Value

@@ -329,6 +329,9 @@ func (h *search) open(t *target, isRacer bool) *conn {
 	before, began, isCalm := h.acceptedAt.Load(), time.Now(), h.isCalm()
 	yields, waits := h.isBusy() && t.server != h.named, isRacer && h.isInCrowd() && !h.forgotten
 	c.tried = t.asked.triedNext()
+	if h.isInCrowd() {
+		c.handshakeGap = h.gap(&began, 1)
+	}
 	c.connectTimeout = func() time.Duration { return h.step(3 * time.Second) }
 	c.admit = func(ctx context.Context, isCapped bool) error {
 		now := time.Now()

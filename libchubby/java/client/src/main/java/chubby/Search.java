@@ -261,7 +261,8 @@ final class Search extends Recoverable {
             return Long.MAX_VALUE;
         } else if (server.link == null && now < lateMs && !server.race.hasBegun()) {
             return lateMs;
-        } else if (server.link != null && server.race.isNextDue(server.link, endpoint)) {
+        } else if (server.link != null && server.race.isNextDue(server.link, endpoint)
+                && now >= nextAddressAtMs(server)) {
             server.race.keep(server.link);
             passOver(server);
         }
@@ -337,6 +338,12 @@ final class Search extends Recoverable {
         return server.silent != null && !server.wasNamed
                 && count(other -> other.silent != null && other.check != null) > 0
                 ? Long.MAX_VALUE : 0;
+    }
+
+    /** In a crowd, the addresses of a name get one handshake at a time, like other servers. */
+    private long nextAddressAtMs(Server server) {
+        return session.isInCrowd() && server.isEstablished()
+                ? endOfWait(server.openedMs, session.isCalm() ? QUEUE_MS : ELECTION_MS) : 0;
     }
 
     /** Any replica can name the master, so those that may still answer delay a new connection. */
