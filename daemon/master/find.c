@@ -56,38 +56,6 @@ void master_server_moved(struct master *m, struct replica_id replica, struct byt
 	m->servers_hash = 0;
 }
 
-/* Returns the addresses, copied, since a replica may move before the answer leaves. */
-static const struct bytes *servers_copy(struct master *m)
-{
-	struct bytes *servers = output_alloc(m, m->config.server_count * sizeof(*servers));
-
-	for (uint32_t i = 0; i < m->config.server_count; i++)
-		servers[i] = output_copy(m, m->config.servers[i].address);
-	return servers;
-}
-
-/* The result is the same on every replica that knows the same addresses, in any order. */
-static uint64_t servers_hash_compute(const struct master_config *config)
-{
-	uint64_t hash = 0;
-
-	for (uint32_t i = 0; i < config->server_count; i++)
-		hash += bytes_hash(config->servers[i].address);
-	return hash > WIRE_SERVERS_HASH_UNKNOWN ? hash : WIRE_SERVERS_HASH_UNKNOWN + 1;
-}
-
-/* The client repeats its hash until it has the list, so an answer may be lost, or omit the list. */
-void servers_answer(struct master *m, uint64_t known_hash, struct reply *r)
-{
-	if (m->servers_hash == 0)
-		m->servers_hash = servers_hash_compute(&m->config);
-	if (known_hash == 0 || known_hash == m->servers_hash || output_is_full(m))
-		return;
-	r->keep_alive.server_count = m->config.server_count;
-	r->keep_alive.servers = servers_copy(m);
-	r->keep_alive.servers_hash = m->servers_hash;
-}
-
 /* Returns the leader's address, copied, since a replica may move before the answer leaves. */
 static struct bytes leader_address(struct master *m)
 {
@@ -150,7 +118,7 @@ static struct reply known_master(struct master *m)
 	r.find_master.address = leader_address(m);
 	r.find_master.replica = m->leader;
 	r.find_master.server_count = m->config.server_count;
-	r.find_master.servers = servers_copy(m);
+	r.find_master.servers = output_servers(m);
 	r.find_master.self = m->serving;
 	r.cell_id = output_cell_id(m);
 	return r;

@@ -236,8 +236,6 @@ bool find_master_queue(struct master *m, struct inbound *in);
 void find_master_answer_waiting(struct master *m, const struct moment *at);
 void find_master_timeout(struct master *m, const struct moment *at);
 void not_master(struct master *m, struct call_id call, enum message_kind kind);
-/* Adds the members to the answer to a KeepAlive, if the hash of the client's list is outdated. */
-void servers_answer(struct master *m, uint64_t known_hash, struct reply *r);
 
 /* ---- applied.c: what follows from applied entries */
 /* Proposes to continue the work that the cell has left unfinished. `applied` may be NULL. */

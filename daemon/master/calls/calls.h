@@ -240,6 +240,8 @@ void *output_alloc(struct master *m, size_t size);
  * left out. */
 bool output_is_full(const struct master *m);
 struct bytes output_copy(struct master *m, struct bytes b);
+/* Returns the members' addresses, copied, since a replica may move before the answer leaves. */
+const struct bytes *output_servers(struct master *m);
 const char *output_text(struct master *m, const char *text);
 /* Returns the id of the cell as the protocol has it. */
 struct bytes output_cell_id(struct master *m);

@@ -229,3 +229,12 @@ void output_release(struct master *m)
 	free(m->out.audit_records);
 	arena_release(&m->out.arena);
 }
+
+const struct bytes *output_servers(struct master *m)
+{
+	struct bytes *servers = output_alloc(m, m->config.server_count * sizeof(*servers));
+
+	for (uint32_t i = 0; i < m->config.server_count; i++)
+		servers[i] = output_copy(m, m->config.servers[i].address);
+	return servers;
+}

@@ -360,6 +360,28 @@ void keepalive_review(struct master *m, struct session_id session)
 		timers_set(&m->timers, &l->answer, due_ns);
 }
 
+/* The result is the same on every replica that knows the same addresses, in any order. */
+static uint64_t servers_hash_compute(const struct master_config *config)
+{
+	uint64_t hash = 0;
+
+	for (uint32_t i = 0; i < config->server_count; i++)
+		hash += bytes_hash(config->servers[i].address);
+	return hash > WIRE_SERVERS_HASH_UNKNOWN ? hash : WIRE_SERVERS_HASH_UNKNOWN + 1;
+}
+
+/* The client repeats its hash until it has the list, so an answer may be lost, or omit the list. */
+static void servers_answer(struct master *m, uint64_t known_hash, struct reply *r)
+{
+	if (m->servers_hash == 0)
+		m->servers_hash = servers_hash_compute(&m->config);
+	if (known_hash == 0 || known_hash == m->servers_hash || output_is_full(m))
+		return;
+	r->keep_alive.server_count = m->config.server_count;
+	r->keep_alive.servers = output_servers(m);
+	r->keep_alive.servers_hash = m->servers_hash;
+}
+
 /*
  * Extends the lease and answers. The client's lease ends at its send time plus what the answer
  * says; the deadline here is counted from now, which is later. The answer needs the master lease: a

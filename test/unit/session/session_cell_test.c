@@ -585,7 +585,7 @@ static void members_follow_the_latest_answer(void **state)
 	message(&c, l.link, l.keepalive, &r);
 	assert_true(needs(&c, "f:6"));
 	assert_true(needs(&c, "e:5")); /* The application has named it. */
-	assert_int_equal(c.count, 1); /* The link only carries the next KeepAlive. */
+	assert_int_equal(c.count, 1);  /* The link only carries the next KeepAlive. */
 	assert_int_equal(sent(&c, MESSAGE_KEEP_ALIVE)->request.keep_alive.servers_hash, 99);
 
 	r.keep_alive.server_count = 0;
