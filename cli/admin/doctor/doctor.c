@@ -205,7 +205,9 @@ static void look_at_members(const struct diagnosis *p, struct findings *f)
 			find(f, VERDICT_WRONG, "replicas",
 			     p->there >= majority_of(p)
 				     ? "start it, or check that it is reachable; if it is "
-				       "permanently lost, replace it: chubby cell resize"
+				       "permanently lost, replace it: on Kubernetes, see \"Replace "
+				       "a lost node\" in docs/kubernetes/restore.md; elsewhere, "
+				       "run chubby cell resize"
 				     : "start it, or check that it is reachable",
 			     "replica %" PRIu32 " at %.*s does not answer", s->id.n,
 			     (int)s->address.size, (const char *)s->address.data);
