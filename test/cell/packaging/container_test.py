@@ -90,9 +90,9 @@ class Image:
     def do_user(self, arguments):
         self.user = arguments
 
-    def do_volume(self, path):
+    def do_volume(self, paths):
         """An engine gives a new volume the owner that the directory has in the image."""
-        assert os.path.isdir(f"{self.root}{path}"), path
+        assert all(os.path.isdir(f"{self.root}{path}") for path in paths.split()), paths
 
     def do_expose(self, _):
         pass
