@@ -66,7 +66,42 @@ spec:
           volumeMounts:
             - {name: tls, mountPath: /tls, readOnly: true}
             - {name: sessions, mountPath: /sessions}
-        # A sidecar is stopped after the program, so the pod leads until the program has exited.
+        # This starts a process for each connection. Under heavy traffic, use a real proxy, or let
+        # clients find the leader with `chubby leader` or a client library.
+        - name: forward
+          restartPolicy: Always
+          image: chubby:0.7.0
+          command: [sh, -ec]
+          args:
+            - |
+              nc -ll -p 8000 -e sh -ec '
+                  # While the leader changes, a new connection waits for the next one.
+                  for attempt in $(seq 25); do
+                      leader=$(tail -n 1 /leaders/log | tr -d "[]")
+                      if [ -n "$leader" ] && nc -w 1 "${leader%:*}" "${leader##*:}" -e true; then
+                          exec nc -w 5 "${leader%:*}" "${leader##*:}"
+                      fi
+                      sleep 0.2
+                  done' &
+              exec chubby leader --follow /ls/berlin/ns/shop/billing >/leaders/log
+          envFrom:
+            - configMapRef: {name: chubby-berlin}
+          env:
+            - {name: CHUBBY_TLS, value: /tls}
+          # A terminating pod still gets connections until every node has updated the Service.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "5"]}
+          # This succeeds only if the pod has reached the cell, and reaches the leader.
+          readinessProbe:
+            httpGet: {path: /, port: 8000}
+            periodSeconds: 2
+          securityContext: *closed
+          volumeMounts:
+            - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: leaders, mountPath: /leaders}
+        # Sidecars are stopped after the program, one at a time and in reverse order. Keep this one
+        # last, so that the pod resigns as soon as the program has exited.
         - name: elect
           restartPolicy: Always
           image: chubby:0.7.0
@@ -100,31 +135,6 @@ spec:
             - {name: tls, mountPath: /tls, readOnly: true}
             - {name: lead, mountPath: /lead}
             - {name: sessions, mountPath: /sessions}
-        # This starts a process for each connection. Under heavy traffic, use a real proxy, or let
-        # clients find the leader with `chubby leader` or a client library.
-        - name: forward
-          restartPolicy: Always
-          image: chubby:0.7.0
-          command: [sh, -ec]
-          args:
-            - |
-              nc -ll -p 8000 -e sh -ec '
-                  leader=$(tail -n 1 /leaders/log | tr -d "[]")
-                  test -n "$leader"
-                  exec nc -w 5 "${leader%:*}" "${leader##*:}"' &
-              exec chubby leader --follow /ls/berlin/ns/shop/billing >/leaders/log
-          envFrom:
-            - configMapRef: {name: chubby-berlin}
-          env:
-            - {name: CHUBBY_TLS, value: /tls}
-          # This succeeds only if the pod has reached the cell, and reaches the leader.
-          readinessProbe:
-            httpGet: {path: /, port: 8000}
-            periodSeconds: 2
-          securityContext: *closed
-          volumeMounts:
-            - {name: tls, mountPath: /tls, readOnly: true}
-            - {name: leaders, mountPath: /leaders}
       containers:
         # Put your image and your program here. It needs no certificate and no library.
         - name: billing
