@@ -75,6 +75,12 @@ PACKAGES_CLICKHOUSE=()
 # test/java/packaging_test.py also uses etcd.
 # shellcheck disable=SC2034
 PACKAGES_KUBERNETES=(etcd-server busybox python3-yaml python3-cryptography)
+# What containerd and Podman of test/kubernetes/tools need, for `test/run --release`. To be
+# installed unstarted. uidmap and skopeo bring Podman's libraries.
+# shellcheck disable=SC2034
+PACKAGES_CONTAINERS=(
+	runc containernetworking-plugins conmon netavark aardvark-dns uidmap skopeo
+)
 # What deploy/package needs beside.
 # shellcheck disable=SC2034
 PACKAGES_PACKAGE=(debhelper dh-python fakeroot lintian "${PACKAGES_SITE[@]}")

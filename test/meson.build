@@ -54,19 +54,20 @@ test('resume', python, args: cell_run + files('resume_test.py'), suite: ['unit',
 test('selection', python, args: cell_run + files('selection_test.py'), suite: 'lint', env: cell_env,
   timeout: 300)
 
-# test/kubernetes/tools installs what they need.
-foreach name : ['chart', 'adoption']
-  test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
-    suite: ['cell', 'nightly', name == 'chart' ? 'alone' : []], timeout: 900, priority: 900,
-    env: cell_env, depends: [chubbyd_exe, chubby_exe])
+# test/kubernetes/tools installs what they need. A real cluster keeps two processors busy.
+kubernetes_run = find_program(meson.current_source_dir() / 'kubernetes/run')
+foreach name : ['chart', 'adoption', 'platforms', 'restore', 'resizing', 'security', 'terminating']
+  test('kubernetes-' + name, kubernetes_run, args: files('kubernetes' / name + '_test.py'),
+    suite: ['cell', 'nightly', 'alone'], timeout: 1800, env: cell_env,
+    depends: [chubbyd_exe, chubby_exe])
 endforeach
-foreach name : ['platforms', 'restore', 'resizing', 'security', 'terminating']
-  test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
-    suite: ['cell', 'nightly'], timeout: 1800, env: cell_env, depends: [chubbyd_exe, chubby_exe])
-endforeach
-test('kubernetes-rollout', python,
-  args: cell_run + files('kubernetes/rollout_test.py') + ['--release', '0.4.0'],
-  suite: ['cell', 'nightly'], timeout: 1800, env: cell_env, depends: [chubbyd_exe, chubby_exe])
+test('kubernetes-rollout', kubernetes_run,
+  args: files('kubernetes/rollout_test.py') + ['--release', '0.4.0'],
+  suite: ['cell', 'nightly', 'alone'], timeout: 2400, env: cell_env,
+  depends: [chubbyd_exe, chubby_exe])
+# It builds the release image, which the tests above then find.
+test('podman', kubernetes_run, args: files('kubernetes/podman_test.py'),
+  suite: ['builds', 'nightly'], timeout: 1800, env: cell_env, depends: [chubbyd_exe, chubby_exe])
 # The holders are the conformance drivers, which a sanitized build does not have.
 if not sanitized
   foreach name, words : {
@@ -79,12 +80,16 @@ if not sanitized
     'apply-partition': '--deploy apply --fault partition',
     'apply-0.4.0': '--deploy apply --release 0.4.0',
   }
-    test('kubernetes-operations-' + name, python,
-      args: cell_run + files('kubernetes/operations_test.py') + words.split(),
+    test('kubernetes-operations-' + name, kubernetes_run,
+      args: files('kubernetes/operations_test.py') + words.split(),
       suite: ['cell', 'alone', name in ['apply-down', 'apply-partition'] ? soak : 'nightly'],
       timeout: 1800, env: cell_env,
       depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
   endforeach
+  test('kubernetes-nodes', kubernetes_run,
+    args: files('kubernetes/nodes_test.py') + ['--release', 'previous'],
+    suite: ['cell', 'alone', 'nightly'], timeout: 2400, env: cell_env,
+    depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
 endif
 
 # It takes the schemas from npm.

@@ -45,7 +45,7 @@ jobs:
         with:
           go-version: '1.25'
           cache: false
-      - uses: mamba-org/setup-micromamba@v2 # for the Kubernetes tests
+      - uses: mamba-org/setup-micromamba@v2 # for programs from conda-forge
         with:
           init-shell: none
       - name: Build and test

@@ -1,5 +1,6 @@
 """In the cluster of cluster.py: a cell of five replicas, and the way from the manifests of version
 0.3.0 to today's, and on to the chart. All pods run today's programs."""
+import functools
 import re
 import subprocess
 
@@ -7,10 +8,12 @@ from lib import cases, release
 from lib.cases import case
 from lib.cell import CHUBBYD, TOP
 
+import images
 from charts import CHART, Cell
-from cluster import NODES, cluster
+from cluster import cluster
 
-cases.story(cluster)
+# The zones differ in size, so that replicas are not spread evenly by chance.
+cases.story(functools.partial(cluster, "aaabbc"))
 OLD = release.find("0.2.1+44dc892").commit
 ADOPT = ["--take-ownership", "--server-side=false", "--set", "backups.storage.size=",
          "--set", "applications={shop}", "--set", "minReadySeconds=1"]
@@ -21,7 +24,8 @@ def apply_old(c, name):
     release.needs_history(OLD)
     r = subprocess.run([*release.GIT, "show", f"{OLD}:deploy/kubernetes/{name}"],
                        capture_output=True, text=True, check=True)
-    c.tool("kubectl", "apply", "-f", "-", text=r.stdout)
+    c.tool("kubectl", "apply", "-f", "-",
+           text=r.stdout.replace("image: chubby\n", f"image: {images.CURRENT}\n"))
 
 
 @case
@@ -32,7 +36,7 @@ def five(c):
     cell.helm("install", "--set", "cell=tokyo,replicas=5,spread.zones=required")
     cell.settle()
     assert cell.token() > 0
-    assert sorted(NODES[pod.spec["nodeName"]] for pod in cell.replicas()) == list("aabbc")
+    assert sorted(pod.node.zone for pod in cell.replicas()) == list("aabbc")
     c.tool("helm", "-n", "five", "uninstall", "chubby")
 
 
@@ -65,7 +69,7 @@ def plain(c):
     assert cell.peer_addresses() == [f"chubby-{i}.chubby.svc:7501" for i in range(3)]
     assert [len(pod.containers) for pod in cell.replicas()] == [1, 1, 1]
     cell.check_holder()
-    cell.check_backup(*(f"{pod.volumes['data']}/backups" for pod in cell.replicas()))
+    cell.check_backup(*(f"{pod.volume('data')}/backups" for pod in cell.replicas()))
     tokens.append(cell.token())
 
 
@@ -83,7 +87,7 @@ def chart(c):
     cell.settle()
     cell.check_holder()
     assert cell.token() > tokens[0]
-    r = c.kubelet.find("chubby", "run=holder")[0].containers[0].run(
+    r = c.find("chubby", "run=holder")[0].containers[0].run(
         "chubby", "lock", "/ls/berlin/new", "--", "true")
     assert r.returncode == 0, r
     c.tool("kubectl", "apply", "-f", f"{TOP}/deploy/kubernetes/examples/cronjob.yaml")

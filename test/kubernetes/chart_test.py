@@ -2,6 +2,7 @@
 of one cell, from empty volumes to a second installation."""
 import base64
 import contextlib
+import functools
 import glob
 import json
 import os
@@ -10,7 +11,6 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
 import time
 
 import yaml
@@ -22,12 +22,12 @@ from lib.zookeeper_wire import Client, Closed
 
 import charts
 from charts import CHART, EXAMPLES, Cell
-from cluster import NODES, Refused, cluster
+from cluster import Refused, cluster
 from issuer import ACCOUNT, API
-from kubelet import fetch
-from probes import ANONYMOUS
+from pods import ANONYMOUS, fetch
 
-cases.story(cluster)
+# One zone has two nodes, so that replicas are not spread evenly by chance.
+cases.story(functools.partial(cluster, "aabc"))
 APPLICATIONS = ["--set", "applications={shop,shop-2}", "--set", "minReadySeconds=1"]
 ISSUER = {"kind": "ClusterIssuer", "name": "chubby-berlin"}
 BEARER = "0123456789abcdef0123456789abcdef"
@@ -75,7 +75,7 @@ def scraped(c, name):
 
     monitor = c.get("monitoring.coreos.com/v1", "PodMonitor", "locks", name)["spec"]
     return [scrape(pod)
-            for pod in c.kubelet.find("locks", "app=" + monitor["selector"]["matchLabels"]["app"])]
+            for pod in c.find("locks", "app=" + monitor["selector"]["matchLabels"]["app"])]
 
 
 def tokens_grow(cell):
@@ -103,7 +103,6 @@ def sources(c):
 def options(c):
     """the API server accepts what the chart makes of the values that the other cases leave alone"""
     c.namespaces("options")
-    c.wait_for("its account", lambda: c.get("v1", "ServiceAccount", "options", "default"))
     values = c.write("values.json", json.dumps({
         "replicas": 7, "image": {"pullSecrets": ["registry"]}, "storage": {"class": "fast"},
         "backups": {"enabled": False}, "spread": {"nodes": "preferred"}, "desk": {"enabled": False},
@@ -133,7 +132,7 @@ def install(c):
     tokens_grow(cell)
     print(f"a lock after {time.monotonic() - began:.1f} s")
     cases.within(30, time.monotonic() - began, "the way to a lock")
-    assert sorted(NODES[pod.spec["nodeName"]] for pod in cell.replicas()) == ["a", "b", "c"]
+    assert sorted(pod.node.zone for pod in cell.replicas()) == ["a", "b", "c"]
     c.tool("helm", "-n", "locks", "test", "chubby")
     assert "digest" in cell.chubby("backup", "before-upgrade.backup")
 
@@ -145,11 +144,11 @@ def monitoring(c):
     assert len(pods) == 3, pods
     for address, port, metrics in pods:
         assert "chubby_is_master" in metrics and fetch(address, port, "/status.json") is None
-    # `kubectl port-forward` connects to loopback in the pod's network namespace.
-    forwarded = subprocess.check_output(
-        ["nsenter", f"--net=/proc/{Cell(c, 'locks').replicas()[0].network.pid}/ns/net",
-         sys.executable, "-c", "import http.client as h; c = h.HTTPConnection('127.0.0.1', 7601); "
-         "c.request('GET', '/status.json'); print(c.getresponse().read().decode())"], timeout=60)
+    with subprocess.Popen(["kubectl", "-n", "locks", "port-forward", "chubby-0", "17601:7601"],
+                          env=c.env, stdout=subprocess.PIPE) as forwarder:
+        forwarder.stdout.readline()
+        forwarded = fetch("127.0.0.1", 17601, "/status.json")
+        forwarder.terminate()
     assert json.loads(forwarded)["certificates"]["peer_left_s"] > 0
     *groups, targets = \
         c.get("monitoring.coreos.com/v1", "PrometheusRule", "locks", "chubby")["spec"]["groups"]
@@ -241,12 +240,12 @@ def gateways(c):
         return c.wait_for("two gateways behind the Service", serving)
 
     def serving():
-        pods = c.kubelet.find("locks", "app=chubby-gateway")
+        pods = c.find("locks", "app=chubby-gateway")
         ends = endpoints(c, "locks", "zookeeper")
         return len(ends) == 2 and {a for a, _ in ends} == {pod.address for pod in pods} and \
             [f"{address}:{port}" for address, port in ends]
 
-    cell, files = Cell(c, "locks"), c.kubelet.find("shop", "run=client")[0].volumes["tls"]
+    cell, files = Cell(c, "locks"), c.find("shop", "run=client")[0].volume("tls")
     assert not c.all("v1", "Pod", "locks", "app=chubby-gateway")
     c.tool("kubectl", "-n", "locks", "create", "secret", "generic", "http-secrets",
            f"--from-literal=secrets=ci /ls/berlin/claims {BEARER}")
@@ -267,7 +266,7 @@ def gateways(c):
         assert reader.get("/owner")[0] == b"shop"
     path = "/ls/berlin/gateway/zookeeper/owner"
     assert cell.chubby("cat", path) == "shop"
-    r = c.kubelet.find("shop", "run=client")[0].containers[0].run("chubby", "cat", path)
+    r = c.find("shop", "run=client")[0].containers[0].run("chubby", "cat", path)
     assert r.returncode == charts.NO_PERMISSION, r
     assert "chubby_gateway_ready 1" in scraped(c, "chubby-gateway")[0][2]
 
@@ -288,7 +287,7 @@ def cronjob(c):
                       "metadata": {"name": name, "namespace": "shop"}})
         for name in jobs:
             c.finish("shop", name)
-            logs += c.kubelet.find("shop", f"job-name={name}")[0].containers[-1].log()
+            logs += c.find("shop", f"job-name={name}")[0].containers[-1].log()
     runs = len(re.findall(r"(?m)^reporting with token \d+$", logs))
     assert runs <= 1, cases.violated(logs)
     assert runs == 1, logs
@@ -297,13 +296,13 @@ def cronjob(c):
 @case
 def leader(c):
     """the example's Service leads to the one pod whose program leads; a warm standby takes over
-    with a larger token; a broken version leaves the leader alone; a rollout replaces all pods; a
-    killed leader is reported dead; a program learns that its lead is lost"""
+    with a larger token, and only a request in progress fails; a broken version leaves the leader
+    alone; a rollout replaces all pods; a killed leader is reported dead; a program learns that its
+    lead is lost"""
     def pods():
-        return c.kubelet.find("shop", "app=billing")
+        return c.find("shop", "app=billing")
 
     def leading(old=()):
-        service = c.get("v1", "Service", "shop", "billing")["spec"]["clusterIP"], 80
         answers = {fetch(*end, "/") for end in [service, *endpoints(c, "shop", "billing")]}
         for pod in pods():
             said = re.findall(r"leading with token (\d+)\n", pod.containers[-1].log())
@@ -321,20 +320,36 @@ def leader(c):
         c.wait_for("standbys", lambda: sum("standing by" in pod.containers[-1].log()
                                            for pod in pods() if pod is not leader) == 2)
         c.wait_for("candidates", lambda: len(cell.lock("ns/shop/billing")["waiters"]) == 2)
-        return {pod: pod.containers[-1].process.pid for pod in pods()}
+        return {pod: pod.containers[-1].pid() for pod in pods()}
+
+    def failures_until_stopped(pod):
+        answers, slowest_s = [], 0
+        while any(container.runs() for container in pod.containers):
+            began = time.monotonic()
+            answers.append(fetch(*service, "/"))
+            slowest_s = max(slowest_s, time.monotonic() - began)
+            time.sleep(0.05)
+        print(f"{answers.count(None)} of {len(answers)} requests failed while the leader stopped; "
+              f"the slowest took {slowest_s:.2f} s")
+        assert answers
+        return answers.count(None)
 
     cell = Cell(c, "locks")
+    service = c.get("v1", "Service", "shop", "billing")["spec"]["clusterIP"], 80
     first, token = c.wait_for("a leader", leading)
     warm = standbys(first)
     c.call("DELETE", first.path)
+    failures = failures_until_stopped(first)
     second, later = c.wait_for("the next leader", lambda: leading([first]))
     assert later > token, cases.violated((token, later))
-    assert warm[second] == second.containers[-1].process.pid
+    cases.assert_timely(failures <= 1, f"{failures} requests failed while the leader stopped")
+    assert warm[second] == second.containers[-1].pid()
 
     old = standbys(second)
     program = second.containers[-1].spec["args"][0]
     deploy("exit 1")
-    c.wait_for("restarts", lambda: sum(pod.containers[-1].starts > 2 for pod in pods()) == 3)
+    c.wait_for("restarts", lambda: 3 == sum(
+        pod.containers[-1].status()["restartCount"] > 1 for pod in pods()))
     assert set(old) < set(pods()) and c.wait_for("the leader", leading) == (second, later)
     deploy(f"{program}# The next version.")
     c.tool("kubectl", "-n", "shop", "rollout", "status", "deployment/billing")
@@ -344,7 +359,7 @@ def leader(c):
 
     standbys(third)
     killed_ms = time.time() * 1000
-    next(each for each in third.containers if each.spec["name"] == "elect").signal(signal.SIGKILL)
+    next(each for each in third.containers if each.name == "elect").signal(signal.SIGKILL)
     fourth, newest = c.wait_for("a leader after the crash", lambda: leading([third]))
     history = json.loads(cell.chubby("history", "--json", "/ls/berlin/ns/shop/billing"))
     holds = {int(hold["token"]): hold for hold in history["holds"]}
@@ -408,7 +423,7 @@ def backups(c):
     """each replica has made a backup on a volume of its own"""
     cell = Cell(c, "locks")
     for pod in cell.replicas():
-        cell.check_backup(pod.volumes["backups"])
+        cell.check_backup(pod.volume("backups"))
 
 
 @case
@@ -417,17 +432,10 @@ def lost_volume(c):
     a rollout could not stop another replica"""
     cell = Cell(c, "locks")
     old = cell.replicas()[0]
-    os.rename(old.volumes["data"], f"{c.directory}/lost")
-    for node in NODES:
-        c.call("PATCH", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": True}})
-    c.call("DELETE", old.path, {"gracePeriodSeconds": 0})
-    c.wait_for("the rollout policy", lambda: "the quorum may need chubby-2"
-               in (cell.refusal_to_stop(cell.replicas()[-1]) or ""))
-    for node in NODES:
-        c.call("PATCH", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": False}})
-    c.wait_for("a new pod", lambda: [p for p in cell.replicas() if p.name == old.name and p != old])
-    cell.settle()
-    assert os.listdir(old.volumes["data"]) == ["data"]
+    with cell.losing_data(old):
+        c.wait_for("the rollout policy", lambda: "the quorum may need chubby-2"
+                   in (cell.refusal_to_stop(cell.replicas()[-1]) or ""))
+    assert os.listdir(old.volume("data")) == ["data"]
     cell.check_holder()
     tokens_grow(cell)
 
@@ -445,6 +453,6 @@ def again(c):
     cell.settle()
     tokens_grow(cell)
     assert json.loads(cell.chubby("acl", "get", "--json", "/ls/berlin"))["write"] == "administer"
-    r = c.kubelet.find("shop", "run=client")[0].containers[0].run(
+    r = c.find("shop", "run=client")[0].containers[0].run(
         "chubby", "cat", "/ls/berlin/ns/shop/file")
     assert r.returncode == 0 and "text" in r.stdout, r

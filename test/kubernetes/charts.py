@@ -1,12 +1,17 @@
 """A cell in a namespace of the cluster, as its administrator sees it."""
 import base64
+import contextlib
 import glob
 import json
 import os
+import shutil
+import signal
 import subprocess
 
 from lib.cell import CHUBBYD, TOP, is_whole
 
+import images
+import manual
 from cluster import HANG_S
 
 CHART = f"{TOP}/deploy/helm/chubby"
@@ -28,11 +33,12 @@ class Cell:
                                  check=check)
 
     def replicas(self):
-        return self.cluster.kubelet.find(self.namespace, "app=chubby")
+        return self.cluster.find(self.namespace, "app=chubby")
 
     def desk(self, *words):
-        pods = self.cluster.wait_for(
-            "the desk", lambda: self.cluster.kubelet.find(self.namespace, "app=chubby-desk"))
+        pods = self.cluster.wait_for("the desk", lambda: [
+            pod for pod in self.cluster.find(self.namespace, "app=chubby-desk")
+            if pod.containers[0].runs()])
         return pods[0].containers[0].run(*words)
 
     def chubby(self, *words):
@@ -56,6 +62,34 @@ class Cell:
             "kubectl", "-n", self.namespace, "delete", "pod", pod.name, "--dry-run=server",
             "--as=system:serviceaccount:kube-system:statefulset-controller", check=False)
         return r.stderr if r.returncode != 0 else None
+
+    def drain(self, node, timeout_s=HANG_S, check=True):
+        """Runs the manual's command. The node stays cordoned until `kubectl uncordon`."""
+        command, *_ = manual.commands("docs/kubernetes/rollouts.md", "Drain a node")
+        return self.cluster.tool(*command.replace("NODE", node).split(), f"--timeout={timeout_s}s",
+                                 check=check)
+
+    def crash(self, pod):
+        """Kills a replica and deletes its pod. Its node is cordoned, so the next pod, which needs
+        the same local volumes, stays Pending until `kubectl uncordon`."""
+        c, pid = self.cluster, pod.containers[0].pid()
+        c.tool("kubectl", "cordon", pod.node.name)
+        os.kill(pid, signal.SIGSTOP)
+        c.call("DELETE", pod.path, {"gracePeriodSeconds": 0})
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+        c.wait_for("the crash", lambda: not pod.containers[0].runs())
+
+    @contextlib.contextmanager
+    def losing_data(self, pod):
+        """The replica crashes, and afterwards gets a new pod with an empty data volume."""
+        c, data = self.cluster, f"{pod.volume('data')}/data"
+        self.crash(pod)
+        shutil.rmtree(data)
+        yield
+        c.tool("kubectl", "uncordon", pod.node.name)
+        c.wait_for("a new pod", lambda: pod.name in [p.name for p in self.replicas()])
+        self.settle()
 
     def has_rolled(self):
         thing = self.cluster.get("apps/v1", "StatefulSet", self.namespace, "chubby")
@@ -94,22 +128,23 @@ class Cell:
                                                   "optional": True}}]}},
                                   {"name": "tmp", "emptyDir": {}}],
                       "containers": [{
-                          "name": name, "image": "chubby", "command": command,
+                          "name": name, "image": images.CURRENT, "command": command,
+                          "resources": {"requests": {"cpu": "100m"}},
                           "env": [{"name": key, "value": value} for key, value in env.items()],
                           "securityContext": {"allowPrivilegeEscalation": False,
                                               "capabilities": {"drop": ["ALL"]}},
                           "volumeMounts": [{"name": "tls", "mountPath": "/tls"},
                                            {"name": "tmp", "mountPath": "/tmp"}]}]}})
-        return c.wait_for(name, lambda: c.kubelet.find(namespace, f"run={name}"))[0]
+        return c.wait_for(name, lambda: c.find(namespace, f"run={name}"))[0]
 
     def hold(self, secret):
         pod = self.client(self.namespace, "holder", secret, "chubby", "lock", "--timeout", "2m",
                           "--lease", "30s", f"/ls/{self.name}/held", "--", "sh", "-c",
                           'echo "$CHUBBY_SEQUENCER" >/tmp/new; mv /tmp/new /tmp/held; sleep 9999')
-        self.cluster.wait_for("the holder", lambda: os.path.exists(f"{pod.volumes['tmp']}/held"))
+        self.cluster.wait_for("the holder", lambda: os.path.exists(f"{pod.volume('tmp')}/held"))
 
     def check_holder(self):
-        holder = self.cluster.kubelet.find(self.namespace, "run=holder")[0].containers[0]
+        holder = self.cluster.find(self.namespace, "run=holder")[0].containers[0]
         r = holder.run("sh", "-c", 'chubby check "$(cat /tmp/held)"')
         assert r.returncode == 0 and holder.runs(), (r.stdout, r.stderr, holder.log())
 

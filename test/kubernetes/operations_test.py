@@ -1,32 +1,32 @@
 """Routine operations do not cost a lock: an upgrade, node drains, resizes and a CA rotation, with
-holders in four languages and a 30-second DNS cache on each node.
+holders in four languages and a 30-second DNS cache.
 
-Each run has its own cluster, so runs with different options can proceed side by side. The leases
-have their default lengths, so allow about one processor per run.
+The leases have their default lengths, so the test needs the machine for itself.
 
   --deploy helm|apply           `helm upgrade`, or `helm template | kubectl apply`
   --fault none|down|partition   what happens to the master just before each operation
-  --release 0.4.0               begin with the chart, the server and the tool of that release
+  --release 0.4.0               begin with the chart and the image of that release
 """
 import concurrent.futures
 import contextlib
 import json
-import pathlib
 import re
 import time
 
 from lib import cases, release
 from lib.cases import case
-from lib.cell import TOP
 
 import holders
+import images
+import manual
 from charts import CHART, Cell
-from cluster import NODES, cluster
+from cluster import cluster
 from rotation import rotate
 
 USES_HELM = {"helm": True, "apply": False}[cases.option("deploy", "helm")]
 FAULT = cases.option("fault", "none")
 IS_FROM_RELEASE = "release" in cases.OPTIONS
+FIRST_TAG = "old" if IS_FROM_RELEASE else images.VERSION
 assert FAULT in ("none", "down", "partition"), "--fault must be none, down or partition"
 # A blocked operation is observed for this long, so that a lost quorum would expire the leases.
 OBSERVE_S = holders.DEFAULT_LEASE_MS / 1000 + 1
@@ -39,7 +39,7 @@ class Site:
 
     def __init__(self, c):
         self.c, self.cell, self.held = c, Cell(c, "chubby"), None
-        self.values = {"applications": ["shop"], "image": {"tag": "first"}}
+        self.values = {"applications": ["shop"], "image": {"tag": FIRST_TAG}}
 
     def kubectl(self, *words):
         return self.c.tool("kubectl", "-n", "chubby", *words).stdout
@@ -60,7 +60,7 @@ class Site:
 
     def logs(self, prefix):
         """Returns the logs of the running pods with such a name, including terminating ones."""
-        return "".join(pod.containers[0].log() for pod in list(self.c.kubelet.pods.values())
+        return "".join(pod.containers[0].log() for pod in self.c.pods()
                        if pod.name.startswith(prefix) and pod.containers[0].runs())
 
     def settle(self):
@@ -82,19 +82,17 @@ class Site:
             yield others
             return
         self.make_master(1)
-        running = {pod.name: pod.containers[0].process for pod in others}
+        running = {pod.name: pod.containers[0].pid() for pod in others}
         with contextlib.ExitStack() as repair:
             if FAULT == "down":
-                self.c.kubelet.blocked.add((victim.namespace, victim.name))
-                repair.callback(self.c.kubelet.blocked.clear)
-                self.c.call("DELETE", victim.path, {"gracePeriodSeconds": 0})
-                self.wait_for("the crash", lambda: not victim.containers[0].runs())
+                self.cell.crash(victim)
+                repair.callback(self.kubectl, "uncordon", victim.node.name)
             else:
                 victim.partition()
                 repair.callback(victim.heal)
             yield others
             self.held.check()
-            stopped = [name for name, process in running.items() if process.poll() is not None]
+            stopped = [pod for pod in others if pod.containers[0].pid() != running[pod.name]]
             assert not stopped, f"{stopped} stopped while {victim.name} was unavailable"
 
     def expect_wait(self, pattern, read):
@@ -125,27 +123,14 @@ def site():
     if IS_FROM_RELEASE:
         release.needs_history(release.COMMIT)
     holders.prepare()
-    with cluster() as c:
-        # Real pods do not compete with the control plane for processors. Here, its bursts could
-        # delay the replicas for longer than the master's lease.
-        c.kubelet.niceness = -10
+    with cluster(has_old_image=IS_FROM_RELEASE) as c:
         yield Site(c)
-
-
-def released_chart(c):
-    """Puts the release's programs into the first image, and returns its chart."""
-    programs, chart = release.built(), f"{c.directory}/released.tgz"
-    c.kubelet.add_image("chubby:first", f"{programs}/cli/chubby", f"{programs}/daemon/chubbyd")
-    c.tool(*release.GIT, "archive", f"--output={chart}", "--prefix=chubby/",
-           f"{release.COMMIT}:deploy/helm/chubby")
-    return chart
 
 
 def prepare_first_apply(s):
     """Follows the manual's steps that precede `kubectl apply` over a 0.4.0 installation."""
-    page = pathlib.Path(TOP, "docs/upgrades.md").read_text(encoding="utf-8")
-    block, = (b for b in re.findall(r"(?s)```sh\n(.*?)```", page) if "YOUR-VALUES.yaml" in b)
-    s.c.tool("env", "-C", TOP, "sh", "-ec", block.replace("YOUR-VALUES.yaml", s.values_file()))
+    block, = (b for b in manual.blocks("docs/upgrades.md") if "YOUR-VALUES.yaml" in b)
+    s.c.shell(block.replace("YOUR-VALUES.yaml", s.values_file()))
     s.wait_for("the new certificates", lambda: s.cell.desk("sh", "-ec", "; ".join(
         f"chubby ls --timeout=5s --servers=chubby-{i}.chubby.svc:7401 /ls/berlin"
         for i in range(3))).returncode == 0)
@@ -156,15 +141,14 @@ def prepare_first_apply(s):
 def install(s):
     """applications in all languages acquire locks in a new cell"""
     s.c.namespaces("chubby", "shop")
-    s.c.wait_for("its account", lambda: s.c.get("v1", "ServiceAccount", "chubby", "default"))
     if IS_FROM_RELEASE:
-        s.deploy(chart=released_chart(s.c))
+        s.deploy(chart=images.released_chart(s.c.directory))
     else:
         # Without the default pause, a rollout is faster than the DNS caches.
         s.values["minReadySeconds"] = 1
         s.deploy()
     s.cell.settle()
-    s.held = holders.Holders(s.cell, image="chubby:first")
+    s.held = holders.Holders(s.cell, f"chubby:{FIRST_TAG}")
     s.held.check()
 
 
@@ -172,13 +156,11 @@ def install(s):
 def upgrade(s):
     """an upgrade replaces every replica; during a fault it waits, says why, and then resumes"""
     before = s.cell.replicas()
-    s.values["image"]["tag"] = "second"
-    # Only the upgrade from a release changes certificates. Kubelets deliver them a minute late.
-    s.c.kubelet.refresh_delay_s = 60
+    s.values["image"]["tag"] = "next"
     if IS_FROM_RELEASE and not USES_HELM:
         assert FAULT == "none", "the manual requires a healthy cell for this upgrade"
         prepare_first_apply(s)
-    s.c.kubelet.names.cache(30, staggered=False)
+    s.c.dns.cache(30)
     with concurrent.futures.ThreadPoolExecutor() as pool, s.fault():
         deployment = pool.submit(s.deploy)
         if FAULT != "none" and IS_FROM_RELEASE:
@@ -197,18 +179,17 @@ def upgrade(s):
 def drains(s):
     """all nodes are drained without a pause; during a fault a drain waits and says why"""
     before = s.cell.replicas()
-    s.c.kubelet.refresh_delay_s = 5
-    s.c.kubelet.names.cache(30)
+    s.c.dns.cache(30)
     if FAULT != "none":
         with s.fault() as (needed, _):
-            node = needed.spec["nodeName"]
-            r = s.c.drain(node, holders.SPARED, timeout_s=8, check=False)
+            node = needed.node.name
+            r = s.cell.drain(node, timeout_s=8, check=False)
             assert r.returncode != 0, r
             s.expect_wait(f"disruption budget|{DELAYED_STOP}",
                           lambda: r.stderr + s.logs(needed.name))
         s.kubectl("uncordon", node)
-    for node in NODES:
-        s.c.drain(node, holders.SPARED)
+    for node in (pod.node.name for pod in before):
+        s.cell.drain(node)
         s.kubectl("uncordon", node)
         s.held.check_no_loss()
     s.settle()
@@ -219,6 +200,7 @@ def drains(s):
 def grow(s):
     """the cell grows to five replicas even during a fault, and the holders follow a master that is
     not in their configuration"""
+    s.c.add_nodes("ab")
     with s.fault():
         s.resize(5)
         s.wait_resized()
@@ -261,4 +243,4 @@ def outage(s):
     s.held.check()
     for pod in s.cell.replicas()[:2]:
         pod.partition()
-    s.c.wait_for("all losses", lambda: len(s.held.losses()) == 2 * len(holders.LANGUAGES))
+    s.c.wait_for("all losses", lambda: len(s.held.losses()) == 1 + len(holders.LANGUAGES))

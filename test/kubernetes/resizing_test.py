@@ -1,27 +1,25 @@
 """In the cluster of cluster.py: the procedures of docs/kubernetes/resize.md."""
+import functools
 import json
-import re
-import textwrap
 
 from lib import cases
 from lib.cases import case
-from lib.cell import TOP
 
+import manual
 from charts import Cell
 from cluster import cluster
 
-cases.story(cluster)
+cases.story(functools.partial(cluster, "abcab"))
 # The longer master lease tolerates a test machine that also runs the whole control plane.
-VALUES = ["--set", "storage.class=expandable,minReadySeconds=1,settings.lease-ms=3000",
+VALUES = ["--set", "minReadySeconds=1,settings.lease-ms=3000",
           "--set", "settings.heartbeat-ms=300"]
 first_pods = []
 
 
 def follow(c, words):
     """Runs the manual's block of commands that contains these words."""
-    with open(f"{TOP}/docs/kubernetes/resize.md", encoding="utf-8") as f:
-        block, = (b for b in re.findall(r"(?s)```sh\n(.*?) *```", f.read()) if words in b)
-    c.tool("sh", "-ec", 'cd "$0"\n' + textwrap.dedent(block), TOP)
+    block, = (b for b in manual.blocks("docs/kubernetes/resize.md") if words in b)
+    c.shell(block)
 
 
 def apply(c, replicas):
@@ -36,7 +34,7 @@ def pods(c):
 
 def wait_logged(c, words):
     c.wait_for(words, lambda: any(words in pod.containers[0].log()
-                                  for pod in c.kubelet.find("chubby", "app=chubby-resize")))
+                                  for pod in c.find("chubby", "app=chubby-resize")))
 
 
 def check(c, size):
@@ -53,8 +51,6 @@ def check(c, size):
 def grow(c):
     """`helm upgrade` grows the cell without a restart, and a holder keeps its lock"""
     c.namespaces("chubby")
-    c.create({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "test",
-              "metadata": {"name": "expandable"}, "allowVolumeExpansion": True})
     cell = Cell(c, "chubby")
     cell.helm("install", *VALUES)
     cell.settle()
@@ -95,6 +91,7 @@ def applied(c):
 @case
 def without_policy(c):
     """seven replicas shrink to three even if four pods are told to stop at once"""
+    c.add_nodes("ca")
     apply(c, 7)
     check(c, 7)
     c.tool("kubectl", "delete", "validatingadmissionpolicybinding", "chubby-berlin.rollout")
@@ -107,8 +104,8 @@ def without_policy(c):
 @case
 def canceled(c):
     """a resize says that it waits for a pod that has no node, and the old value cancels it"""
-    used = {pod.spec["nodeName"] for pod in Cell(c, "chubby").replicas()}
-    c.tool("kubectl", "cordon", *({n["metadata"]["name"] for n in c.all("v1", "Node")} - used))
+    used = {pod.node.name for pod in Cell(c, "chubby").replicas()}
+    c.tool("kubectl", "cordon", *(c.nodes.keys() - used))
     apply(c, 7)
     wait_logged(c, "waiting for chubby-3")
     apply(c, 3)

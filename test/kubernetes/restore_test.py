@@ -1,14 +1,12 @@
 """In the cluster of cluster.py: the commands of docs/kubernetes/restore.md recover a cell."""
-import contextlib
 import os
-import pathlib
 import re
 
 from lib import cases
 from lib.cases import case
-from lib.cell import TOP
 
-from charts import CHART, WAIT, Cell
+import manual
+from charts import WAIT, Cell
 from cluster import cluster
 
 cases.story(cluster)
@@ -16,32 +14,17 @@ SHOP = ["--set", "applications={shop}"]
 
 
 def commands(heading):
-    with open(f"{TOP}/docs/kubernetes/restore.md", encoding="utf-8") as f:
-        section = f.read().split(f"## {heading}\n")[1].split("\n## ")[0]
-    return re.findall(r"(?m)^ *((?:kubectl|helm) .*)$", section)
+    return [line for line in manual.commands("docs/kubernetes/restore.md", heading)
+            if line.startswith(("kubectl", "helm"))]
 
 
 def run(c, *lines):
-    """The simulated kubelet runs the commands of `kubectl exec`. All redirections use one file."""
+    """All redirections of backups use one file. A restored cell grants locks without waiting."""
     for line in lines:
-        if " exec " not in line:
-            line = re.sub(r"\w+\.yaml$|(?<=-f )values\.yaml", rf"{c.directory}/\g<0>", line)
-            line, _, output = line.replace("deploy/helm/chubby", CHART).partition(" >")
-            r = c.tool(*line.split())
-            if output:
-                pathlib.Path(output).write_text(r.stdout, encoding="utf-8")
-            continue
-        words, streams = line.split(" -- ")[1].split(), {}
-        if "--from-backup" in words:
-            words.insert(words.index("--from-backup"), "--lock-wait=0")
-        desk = c.wait_for("the desk", lambda at=line.split()[2]: c.kubelet.find(
-            at, "app=chubby-desk"))[0]
-        with contextlib.ExitStack() as files:
-            if words[-1][0] in "<>":
-                name, mode = ("stdin", "rb") if words.pop()[0] == "<" else ("stdout", "wb")
-                streams[name] = files.enter_context(open(f"{c.directory}/saved.backup", mode))
-            r = desk.containers[0].run(*words, **streams)
-        assert r.returncode == 0, (line, r.stdout, r.stderr)
+        if "deploy/desk" in line:
+            Cell(c, line.split()[2]).desk("true")
+        line = re.sub(r"(?<=[<>])\w+\.backup", "saved.backup", line)
+        c.shell(line.replace("--from-backup", "--lock-wait=0 --from-backup"))
 
 
 def check(cell, value, token):
@@ -53,7 +36,7 @@ def check(cell, value, token):
 
 def setup_logged(c, words):
     c.wait_for("the setup Job to fail", lambda: any(
-        words in pod.containers[0].log() for pod in list(c.kubelet.pods.values())
+        words in pod.containers[0].log() for pod in c.pods()
         if pod.name.startswith("chubby-setup")))
 
 
@@ -65,7 +48,7 @@ def latest(c):
     cell.helm("install", *SHOP, "--set", "backups.every=1m", *WAIT)
     cell.settle()
     cell.chubby("put", "/ls/berlin/ns/shop/value", "scheduled")
-    directory = cell.replicas()[0].volumes["backups"]
+    directory = cell.replicas()[0].volume("backups")
 
     def is_saved(name):
         with open(f"{directory}/{name}", "rb") as f:

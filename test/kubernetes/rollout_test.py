@@ -2,12 +2,13 @@
 cached DNS answers do not cost a lock."""
 import concurrent.futures
 import contextlib
-import os
+import datetime
 import pathlib
 
-from lib import cases, release
+from lib import cases
 from lib.cases import case
 
+import images
 from charts import Cell
 from cluster import Refused, cluster
 
@@ -20,8 +21,7 @@ ALL_NAMES = ",".join(f"chubby-{i}{domain}.chubby.svc:7401"
 @contextlib.contextmanager
 def with_history():
     """All cases use the cell that the first one installs from the release."""
-    release.needs_history(release.COMMIT)
-    with cluster() as c:
+    with cluster(has_old_image=True) as c:
         yield c
 
 
@@ -51,47 +51,40 @@ def eviction_status(c, pod):
     return 201
 
 
-def replace_volume(c, cell, pod):
-    os.rename(pod.volumes["data"], f"{pod.directory}/lost")
-    c.call("DELETE", pod.path, {"gracePeriodSeconds": 0})
-    c.wait_for("a new pod", lambda: [p for p in cell.replicas() if p.name == pod.name and p != pod])
-    cell.settle()
-
-
 @case
 def first_upgrade(c):
     """the upgrade from 0.4.0 waits for a partitioned replica, moves the members to their Services,
     and pauses long enough for a holder that knows only the cached names of the pods"""
-    programs, cell = release.built(), Cell(c, "chubby")
-    c.kubelet.add_image("chubby:old", f"{programs}/cli/chubby", f"{programs}/daemon/chubbyd")
-    c.tool(*release.GIT, "archive", f"--output={c.directory}/old.tgz", "--prefix=chubby/",
-           f"{release.COMMIT}:deploy/helm/chubby")
+    cell = Cell(c, "chubby")
     c.namespaces("chubby", "shop")
-    c.tool("helm", "-n", "chubby", "install", "chubby", f"{c.directory}/old.tgz",
+    c.tool("helm", "-n", "chubby", "install", "chubby", images.released_chart(c.directory),
            "--set", "image.tag=old,applications={shop}")
     cell.settle()
     cell.hold("chubby-administrator")
     pods = cell.replicas()
     pods[0].partition()
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        upgrade = pool.submit(cell.helm, "upgrade", "--reuse-values", "--set", "image.tag=new")
+        upgrade = pool.submit(cell.helm, "upgrade", "--reuse-values", "--set", "image.tag=")
         c.wait_for("the hook's reason", lambda: upgrade.done() or any(
-            "waiting: " in pod.containers[0].log() for pod in list(c.kubelet.pods.values())
+            "waiting: " in pod.containers[0].log() for pod in c.pods()
             if pod.name == "chubby-wait-for-quorum"))
         assert not upgrade.done(), upgrade.result()
         assert cell.replicas() == pods
-        c.kubelet.names.cache(30, staggered=False)
+        c.dns.cache(30)
         pods[0].heal()
         upgrade.result()
     assert c.get("v1", "ConfigMap", "shop", "chubby-berlin")["data"]["CHUBBY_SERVERS"] == ALL_NAMES
     c.wait_for("the rollout", cell.has_rolled)
-    c.kubelet.names.cache(0)
+    c.dns.cache(0)
     cell.settle()
     cell.check_holder()
-    started = [pod.containers[0].started_at for pod in cell.replicas()]
-    assert started[0] - started[2] > 30, started
+    first, _, last = (datetime.datetime.strptime(
+        pod.containers[0].status()["state"]["running"]["startedAt"], "%Y-%m-%dT%H:%M:%SZ")
+        for pod in reversed(cell.replicas()))
+    assert (last - first).total_seconds() > 30, (first, last)
     assert cell.peer_addresses() == [f"chubby-{i}.chubby.svc:7501" for i in range(3)]
-    replace_volume(c, cell, cell.replicas()[0])
+    with cell.losing_data(cell.replicas()[0]):
+        cell.check_holder()
     cell.check_holder()
 
 
@@ -116,7 +109,7 @@ def partitioned(c):
     and a holder follows it although no DNS answer is refreshed"""
     cell = Cell(c, "chubby")
     pods = cell.replicas()
-    c.kubelet.names.cache(600, staggered=False)
+    c.dns.cache(600)
     pods[0].partition()
     wait_for_ready(c, 2)
     cell.helm("upgrade", *FAST, "--set", "image.tag=next")
@@ -130,7 +123,7 @@ def partitioned(c):
     c.wait_for("the rollout", cell.has_rolled)
     assert not set(pods) & set(cell.replicas())
     cell.chubby("lock", "--timeout=1m", "/ls/berlin/cached", "--", "true")
-    c.kubelet.names.cache(0)
+    c.dns.cache(0)
     cell.settle()
     cell.check_holder()
 

@@ -6,6 +6,7 @@ import uuid
 
 from charts import encoded
 from issuer import API, files_of, renew, sign
+from mirror import key_of
 
 # Replicas and gateways read their files every two seconds.
 RELOAD_S = 5
@@ -27,20 +28,27 @@ def new_authority(c, namespace, name):
 
 def propagate(c):
     """Waits until running pods have the current certificates, and have had time to load them."""
-    def is_current(pod, volume):
+    def is_current(pod, volume, secrets):
         files = {}
         for source in volume["projected"]["sources"]:
             if "secret" in source and "items" not in source["secret"]:
-                files.update(secret_files(c, pod.namespace, source["secret"]["name"]))
-        place = pathlib.Path(pod.volumes[volume["name"]])
+                files.update(secrets.get((pod.namespace, source["secret"]["name"]), {}))
+        place = pathlib.Path(pod.volume(volume["name"]))
         try:
             return all((place / name).read_bytes() == text for name, text in files.items())
         except FileNotFoundError:
             return False
 
-    c.wait_for("the pods' certificates", lambda: all(
-        is_current(pod, volume) for pod in list(c.kubelet.pods.values())
-        if pod.containers[-1].runs() for volume in pod.spec["volumes"] if "projected" in volume))
+    def refresh():
+        secrets = {key_of(secret): files_of(secret) for secret in c.all("v1", "Secret")}
+        stale = {pod for pod in c.pods() if pod.containers[-1].runs()
+                 for volume in pod.spec["volumes"]
+                 if "projected" in volume and not is_current(pod, volume, secrets)}
+        for pod in stale:
+            pod.refresh_volumes()
+        return not stale
+
+    c.wait_for("the pods' certificates", refresh, interval_s=2)
     time.sleep(RELOAD_S)
 
 
@@ -75,7 +83,7 @@ def rotate(cell, deploy=None, after_step=lambda: None):
                 for whose in homes}
 
     c, suffix = cell.cluster, uuid.uuid4().hex[:8]
-    for pod in list(c.kubelet.pods.values()):
+    for pod in c.pods():
         assert not pod.containers[-1].runs() or not any(
             volume["name"] == "tls" and "secret" in volume for volume in pod.spec["volumes"]), \
             f"{pod.name} must mount the trust bundle, as the pods of Cell.client() do"

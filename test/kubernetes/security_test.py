@@ -6,17 +6,18 @@ import re
 
 from lib import cases
 from lib.cases import case
-from lib.cell import TOP
 
 import charts
+import manual
 from charts import CHART, Cell
 from cluster import Refused, cluster
 from issuer import ACCOUNT, API, renew
-from kubelet import fetch
+from pods import fetch
 from rotation import new_authority, propagate, renew_all, rotate, secret_files
 
 cases.story(cluster)
 VALUES = ["--set", "applications={shop},gateway.enabled=true,gateway.replicas=1"]
+PAGE = "docs/kubernetes/security.md"
 AUTHORITY = "/api/v1/namespaces/cert-manager/secrets/chubby-berlin"
 
 
@@ -42,22 +43,15 @@ def upgrade(cell, tls, refused=None):
     assert not refused or r.returncode != 0 and refused in r.stderr, r
 
 
-def manual(heading):
-    """Returns the shell examples of a section."""
-    page = pathlib.Path(TOP, "docs/kubernetes/security.md").read_text(encoding="utf-8")
-    return re.findall(r"(?s)```sh\n(.*?)```", page.split(f"# {heading}\n")[1].split("\n## ")[0])
-
-
 def follow(cell, commands):
-    c = cell.cluster
-    commands, renewals = re.subn("cmctl .*", "", commands.replace("deploy/helm/chubby", CHART))
-    c.tool("env", "-C", c.directory, "sh", "-ec", commands)
+    commands, renewals = re.subn("cmctl .*", "", commands)
+    cell.cluster.shell(commands)
     if renewals:
         renew_all(cell)
 
 
 def application(c):
-    return c.kubelet.find("shop", "run=program")[0].containers[0]
+    return c.find("shop", "run=program")[0].containers[0]
 
 
 def check_clients(cell):
@@ -78,7 +72,7 @@ def lost_authority(c):
     c.create(certificate("program", "chubby-berlin"))
     cell.client("shop", "program", "program", "sleep", "infinity")
 
-    follow(cell, *manual("Security on Kubernetes"))
+    follow(cell, *manual.blocks(PAGE, "Security on Kubernetes"))
     c.tool("kubectl", "-n", "cert-manager", "delete", "certificates,secrets", "--all")
     upgrade(cell, {}, refused="Restore the Secret cert-manager/chubby-berlin")
     text = cell.helm("template", *VALUES, "--show-only", "templates/certificates.yaml").stdout
@@ -87,7 +81,7 @@ def lost_authority(c):
         c.get(API, "Certificate", "cert-manager", "chubby-berlin").get("status")))
     assert not secret_files(c, "cert-manager", "chubby-berlin")
 
-    follow(cell, *manual("Recover a lost CA"))
+    follow(cell, *manual.blocks(PAGE, "Recover a lost CA"))
     for name, is_refused in ("tls.key", True), ("tls.crt", False):
         assert is_refused == bool(refusal(c.call, "PATCH", f"{AUTHORITY}?dryRun=All",
                                           {"data": {name: "AAAA"}}, ACCOUNT)), name
@@ -102,6 +96,8 @@ def replaced_authority(c):
     """without any deployment, every replica reports a CA that somebody has overwritten"""
     def expect(value):
         renew(c, [c.get(API, "Certificate", "chubby", "chubby-clients-canary")])
+        for pod in cell.replicas():
+            pod.refresh_volumes()
         c.wait_for("the metric", lambda: all(
             f"\nchubby_issuer_broken {value}" in (fetch(pod.address, 7601, "/metrics") or "")
             for pod in cell.replicas()))
@@ -146,7 +142,7 @@ def wrong_order(c):
 def documented_rotation(c):
     """the manual's commands rotate the CAs"""
     cell = Cell(c, "chubby")
-    for commands in manual("Rotate the CAs"):
+    for commands in manual.blocks(PAGE, "Rotate the CAs"):
         follow(cell, commands)
         propagate(c)
     check_clients(cell)
@@ -158,10 +154,10 @@ def documented_rotation(c):
 def rotation(c):
     """a rotation restarts no replica, keeps a lock, and shuts out certificates of the old CA"""
     cell = Cell(c, "chubby")
-    before = {pod.containers[0].process.pid for pod in cell.replicas()}
+    before = {pod.containers[0].pid() for pod in cell.replicas()}
     assert application(c).run("cp", "/tls/tls.crt", "/tls/tls.key", "/tmp").returncode == 0
     rotate(cell, after_step=lambda: check_clients(cell))
-    assert before == {pod.containers[0].process.pid for pod in cell.replicas()}
+    assert before == {pod.containers[0].pid() for pod in cell.replicas()}
     r = application(c).run("sh", "-ec", "cp /tls/ca.crt /tmp; "
                            "chubby cat --tls /tmp /ls/berlin/ns/shop/file")
     assert r.returncode != 0 and "not among those" in r.stderr, r
