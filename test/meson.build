@@ -82,7 +82,7 @@ if not sanitized
   }
     test('kubernetes-operations-' + name, kubernetes_run,
       args: files('kubernetes/operations_test.py') + words.split(),
-      suite: ['cell', 'alone', name in ['apply-down', 'apply-partition'] ? soak : 'nightly'],
+      suite: ['cell', 'alone', name in ['helm-partition', 'apply-down'] ? 'nightly' : soak],
       timeout: 1800, env: cell_env,
       depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
   endforeach
