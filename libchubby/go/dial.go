@@ -54,7 +54,8 @@ func (c *conn) openSocket(ctx context.Context, ip, tlsDirectory string) (net.Con
 }
 
 // race dials the addresses of a name. It fails when all of them have failed, even if the lookup is
-// still pending: the next dial then finds the answer in the table.
+// still pending: the next dial then finds the answer in the table. A silent address delays the
+// report of a refused certificate only until its connect is repeated.
 func (d *dialer) race(ctx context.Context, host string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -62,7 +63,13 @@ func (d *dialer) race(ctx context.Context, host string) (net.Conn, error) {
 	failures := map[string]error{} // by address; nil while the attempt is pending
 	isNew := func(ip string) bool { _, isDialled := failures[ip]; return !isDialled }
 	isOpen := func(ip string) bool { return failures[ip] == nil }
+	isRefused := func(ip string) bool { return errors.Is(failures[ip], ErrCertificate) }
 	l, ips := names.lookUp(host)
+	giveUp := func() (net.Conn, error) {
+		ip := ips[max(slices.IndexFunc(ips, isRefused), 0)]
+		d.ip.Store(&ip)
+		return nil, failures[ip]
+	}
 	answered, again := l.done, d.repeatTimer()
 	next := time.After(addressDelay - time.Since(l.began)) // nil: the next address is due
 	for {
@@ -81,6 +88,9 @@ func (d *dialer) race(ctx context.Context, host string) (net.Conn, error) {
 				next = nil
 			}
 		case <-again: // While one address is silent, the name may move, or another server may start.
+			if slices.ContainsFunc(ips, isRefused) {
+				return giveUp()
+			}
 			l, _ = names.lookUp(host)
 			answered, again = l.done, d.repeatTimer()
 			for ip := range failures {
@@ -96,10 +106,7 @@ func (d *dialer) race(ctx context.Context, host string) (net.Conn, error) {
 			failures[a.ip], next = a.err, nil
 		}
 		if ips != nil && !slices.ContainsFunc(ips, isOpen) {
-			isRefused := func(ip string) bool { return errors.Is(failures[ip], ErrCertificate) }
-			ip := ips[max(slices.IndexFunc(ips, isRefused), 0)]
-			d.ip.Store(&ip)
-			return nil, failures[ip]
+			return giveUp()
 		}
 		ips = slices.SortedStableFunc(slices.Values(ips),
 			func(a, b string) int { return slices.Index(d.tried, a) - slices.Index(d.tried, b) })

@@ -327,6 +327,18 @@ def first_addresses_down(command: list[str]) -> None:
                              [*s.followers(), s.master()])
 
 
+@nightly_case
+def refusal_beside_silence(command: list[str]) -> None:
+    """an address that drops all packets does not hide that the others have a wrong certificate"""
+    with NamedScene().playing() as s:
+        s.names.dns["alias.test"] = " ".join(["127.0.1.201", *map(s.address_of, REPLICAS)])
+        d = s.start(command, ["alias.test"])
+        d.send("lock", "a", PATH)
+        why = d.expect("a", "failed")
+        assert "certificate" in why, why
+        assert_exits(d)
+
+
 # ---- background lookups cost nothing -------------------------------------------------------------
 
 @case

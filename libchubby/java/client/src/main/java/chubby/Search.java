@@ -415,15 +415,16 @@ final class Search extends Recoverable {
             server.silent.onEnd = why -> server.silent = null;
             server.link = null;
         }
+        Wire.Error why = server.race.failed(Link.error(Wire.Code.UNAVAILABLE, "no answer"));
         if (hasLease) {
             hangUp(server);
             cell.endpoint(server.address).failed(server.target);
-            session.troubles.put(server.address, "no answer");
+            session.troubles.put(server.address, why.getMessage());
             server.isAsked = false;
             server.wasRedirected = false;
             server.dueMs = now;
         } else {
-            ended(server, Link.error(Wire.Code.UNAVAILABLE, "no answer"));
+            ended(server, why);
         }
         server.isUnreachable = isUnreachable;
         return now;
