@@ -6,8 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "session/session_internal.h"
-
 bool words_next_is(struct words *t, const char *text)
 {
 	if (t->at == t->count || strcmp(t->word[t->at], text) != 0)
@@ -230,12 +228,14 @@ static bool all_idle(const struct world *w)
 
 static bool app_knows(const struct sim_app *a, const struct host *h)
 {
+	const char *servers[SESSION_SERVERS_MAX];
+	const uint32_t count = a->alive ? session_needed_servers(a->session, servers) : 0;
 	char address[16];
 
 	snprintf(address, sizeof(address), "r%u:1", h->id.n);
-	for (uint32_t i = 0; a->alive && i < a->session->server_count; i++)
-		if (strcmp(session_server(a->session, i), address) == 0)
-			return a->session->servers[i].member;
+	for (uint32_t i = 0; i < count; i++)
+		if (strcmp(servers[i], address) == 0)
+			return true;
 	return false;
 }
 
