@@ -67,10 +67,10 @@ final class Standbys {
     private void plan(long leastMs) {
         long stepMs = periodMs() / Math.max(1, others().size());
         timer = cell.later(leastMs + ThreadLocalRandom.current().nextLong(stepMs / 2, stepMs),
-                this::visitNext);
+                () -> visitNext(true));
     }
 
-    private void visitNext() {
+    private void visitNext(boolean mayLookUp) {
         timer = null;
         Link main = session.readyLink();
         List<String> others = others();
@@ -84,16 +84,17 @@ final class Standbys {
                 links.remove(address).close();
             }
         }
-        if (others.isEmpty() || visit(others.get(turn % others.size()))) {
+        if (others.isEmpty() || visit(others.get(turn % others.size()), mayLookUp)) {
             turn = (turn + 1) % Integer.MAX_VALUE;
             plan(0);
         } else {
-            timer = cell.later(Endpoint.DELAY_MS, this::visitNext);
+            // With a short lease, the answer is no longer fresh by then.
+            timer = cell.later(Endpoint.DELAY_MS, () -> visitNext(false));
         }
     }
 
     /** Tests or replaces a connection. Returns false while the server's name is being resolved. */
-    private boolean visit(String address) {
+    private boolean visit(String address, boolean mayLookUp) {
         long now = Deadline.nowMs();
         Link link = links.get(address);
         if (link != null && link.isUsable() && link.silenceMs() < GREETING_MS) {
@@ -107,7 +108,7 @@ final class Standbys {
             links.remove(address).close();
             endpoint.failed(link.target);
         }
-        if (now < endpoint.lookUp()) {
+        if (mayLookUp && now < endpoint.lookUp()) {
             return false;
         }
         if (endpoint.target() != null) {
