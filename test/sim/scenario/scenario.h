@@ -109,6 +109,7 @@ struct sim_scenario {
 	} names[SCENARIO_NAMES_MAX];
 	uint32_t name_count;
 	int64_t lease_ns[SCENARIO_APPS], grace_ns[SCENARIO_APPS];
+	bool knows_only_r1[SCENARIO_APPS];
 	uint64_t epoch_before; /* when the running command began */
 	uint64_t elections_before;
 	/* What was told last. */

@@ -285,6 +285,7 @@ static bool start(struct sim_scenario *s, struct sim_app *a, struct words *t)
 		sim_app_end(s->world, a, false);
 	s->lease_ns[a->index] = lease_ns;
 	s->grace_ns[a->index] = grace_ns;
+	s->knows_only_r1[a->index] = words_next_is(t, "with-r1");
 	sim_app_begin(s->world, a);
 	return true;
 }

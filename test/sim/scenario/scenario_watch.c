@@ -329,5 +329,7 @@ void sim_scenario_config(struct world *w, const struct sim_app *a, struct sessio
 		return;
 	config->lease_ns = s->lease_ns[a->index];
 	config->grace_ns = s->grace_ns[a->index];
+	if (s->knows_only_r1[a->index])
+		config->server_count = 1;
 	config->seed = rng_next(&s->rng);
 }
