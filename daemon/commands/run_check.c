@@ -371,6 +371,9 @@ static void look_at_files(struct check *k)
 	if (code != 0 && comes_with_service(c->listen_unix))
 		tell(k, FINDING_NOTE, "listen-unix",
 		     RUNTIME_DIRECTORY " is not there yet: systemd makes it for the service");
+	else if (config_omits_socket(c))
+		tell(k, FINDING_NOTE, "listen-unix",
+		     "there would be no socket, since " RUNTIME_DIRECTORY " is read-only");
 	else if (code != 0)
 		tell(k, FINDING_WRONG, "listen-unix", "no socket can be made at %s: %s",
 		     c->listen_unix, strerror(code));

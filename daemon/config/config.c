@@ -1,8 +1,10 @@
 #include "config/config.h"
 
+#include <errno.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/address.h"
 #include "base/check.h"
@@ -289,4 +291,10 @@ void config_log_set(uint32_t level, uint32_t format)
 		log_form_set(LOG_FORM_JOURNAL);
 	else
 		log_form_set(LOG_FORM_TEXT);
+}
+
+bool config_omits_socket(const struct config *c)
+{
+	return c->listen_unix != NULL && strcmp(c->listen_unix, "/run/chubby/socket") == 0 &&
+	       access("/run/chubby", W_OK) != 0 && errno == EROFS;
 }

@@ -106,6 +106,9 @@ MUST_USE enum error config_read_file(struct config *c, const char *path, char **
 /* Returns where a blank replica listens, which has no addresses in its directory yet. */
 void config_blank_addresses(const struct config *c, const char **ret_clients,
 			    const char **ret_peers, const char **ret_web);
+/* Returns whether `listen-unix` has the value of the packaged settings, and that socket would be on
+ * a read-only file system. Those settings must also work in a container with a read-only root. */
+bool config_omits_socket(const struct config *c);
 /* Checks all settings together. */
 MUST_USE enum error config_check(const struct config *c, char **ret_trouble);
 

@@ -235,6 +235,16 @@ static const char *either(const char *set, const char *made)
 	return set != NULL ? set : made;
 }
 
+static const char *socket_to_open(const struct config *c)
+{
+	if (!config_omits_socket(c))
+		return c->listen_unix;
+	log_warning("the socket %s is omitted, because its file system is read-only; if local "
+		    "clients need it, mount a writable volume at its directory",
+		    c->listen_unix);
+	return NULL;
+}
+
 static bool start_net(struct replica *r)
 {
 	const struct store_identity *id = r->identity;
@@ -261,7 +271,7 @@ static bool start_net(struct replica *r)
 		.listen_client = either(r->config->listen, own->address),
 		.listen_peer = either(r->config->listen_peer, own->peer_address),
 		.tls = r->config->tls,
-		.listen_unix = r->config->listen_unix,
+		.listen_unix = socket_to_open(r->config),
 		.tls_peer = r->config->tls_peer,
 		.tls_refuse_in_handshake = r->config->tls_refuse_in_handshake,
 		.insecure_plaintext_beyond_loopback = r->config->insecure_plaintext_beyond_loopback,

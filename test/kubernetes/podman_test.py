@@ -91,17 +91,20 @@ def development(hosts):
 
 @case
 def read_only_root(hosts):
-    """the image's default settings work with a read-only root, including the UNIX socket"""
+    """the image's default settings work with a read-only root, and have the UNIX socket if its
+    directory is writable"""
     host = hosts[0]
-    for scratch in "true", "false":
-        start = ["podman", "run", "--read-only", f"--read-only-tmpfs={scratch}",
-                 f"--volume=data-{scratch}:/var/lib/chubby"]
+    for i, (server, *options) in enumerate([
+            ("127.0.0.1:7401", "--read-only-tmpfs=false"),
+            ("unix:/run/chubby/socket", "--read-only-tmpfs=false", "--volume=socket:/run/chubby"),
+            ("unix:/run/chubby/socket", "--read-only-tmpfs=true")]):
+        start = ["podman", "run", "--read-only", *options, f"--volume=data-{i}:/var/lib/chubby"]
         host.run(*start, "--rm", "--entrypoint=sh", images.CURRENT, "-ec",
                  "cd /var/lib/chubby; chubbyd init --cell local --out new "
                  "--replica 1=127.0.0.1:7401,127.0.0.1:7501; mv new/1/* .; rm -r new")
         host.run(*start, "-d", "--name=default", images.CURRENT)
         r = host.run("podman", "exec", "default", "chubby", "lock", "--timeout=1m",
-                     "--servers=unix:/run/chubby/socket", "/ls/local/a", "--", "true", check=False)
+                     f"--servers={server}", "/ls/local/a", "--", "true", check=False)
         assert r.returncode == 0, (r, host.run("podman", "logs", "default"))
         host.run("podman", "rm", "--force", "--volumes", "default")
 

@@ -90,9 +90,9 @@ class Image:
     def do_user(self, arguments):
         self.user = arguments
 
-    def do_volume(self, paths):
+    def do_volume(self, path):
         """An engine gives a new volume the owner that the directory has in the image."""
-        assert all(os.path.isdir(f"{self.root}{path}") for path in paths.split()), paths
+        assert os.path.isdir(f"{self.root}{path}"), path
 
     def do_expose(self, _):
         pass
