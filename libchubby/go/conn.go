@@ -37,8 +37,9 @@ type conn struct {
 	// A search sets these before the first call.
 	connectTimeout func() time.Duration                           // After this time, the connect is repeated.
 	admit          func(ctx context.Context, isCapped bool) error // may delay or prevent the handshake
-	tried          []string                                       // These addresses are dialled last, in this order.
-	handshakeGap   time.Duration                                  // may delay the next address's handshake
+	hasLease       func() bool
+	tried          []string      // These addresses are dialled last, in this order.
+	handshakeGap   time.Duration // may delay the next address's handshake
 }
 
 var errConnEnded = errors.New("the connection has ended")

@@ -55,7 +55,8 @@ func (c *conn) openSocket(ctx context.Context, ip, tlsDirectory string) (net.Con
 
 // race dials the addresses of a name. It fails when all of them have failed, even if the lookup is
 // still pending: the next dial then finds the answer in the table. A silent address delays the
-// report of a refused certificate only until its connect is repeated.
+// report of a refused certificate only until its connect is repeated, unless a lease may still be
+// saved by a slow handshake with another address.
 func (d *dialer) race(ctx context.Context, host string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -88,7 +89,7 @@ func (d *dialer) race(ctx context.Context, host string) (net.Conn, error) {
 				next = nil
 			}
 		case <-again: // While one address is silent, the name may move, or another server may start.
-			if slices.ContainsFunc(ips, isRefused) {
+			if slices.ContainsFunc(ips, isRefused) && (d.hasLease == nil || !d.hasLease()) {
 				return giveUp()
 			}
 			l, _ = names.lookUp(host)

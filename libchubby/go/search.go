@@ -333,6 +333,7 @@ func (h *search) open(t *target, isRacer bool) *conn {
 		c.handshakeGap = h.gap(&began, 1)
 	}
 	c.connectTimeout = func() time.Duration { return h.step(3 * time.Second) }
+	c.hasLease = func() bool { return h.leaseLeft() > 0 }
 	c.admit = func(ctx context.Context, isCapped bool) error {
 		now := time.Now()
 		headStart := recoveryTime
