@@ -59,8 +59,9 @@ def needs(*tools: str) -> None:
     cases.needs_root("run containers")
     cases.needs(*(f"{TOOLS}/bin/{tool}" for tool in tools))
     if "memory" not in own_cgroups():
-        raise cases.Missing("the machines need cgroup v1: boot with "
-                            "systemd.unified_cgroup_hierarchy=0")
+        # The soak tests also run on hosted machines, whose kernel options cannot be changed.
+        raise (cases.Skipped if cases.NIGHTLY else cases.Missing)(
+            "the machines need cgroup v1: boot with systemd.unified_cgroup_hierarchy=0")
     assert ROOM, "start this test with test/kubernetes/run, which removes its machines afterwards"
     for path in TOP, BUILD, TOOLS, ROOM:
         if re.match("/(dev/shm|run|srv|var/(lib|log|tmp))/", os.path.realpath(path)):
