@@ -67,7 +67,8 @@ spec:
             - {name: tls, mountPath: /tls, readOnly: true}
             - {name: sessions, mountPath: /sessions}
         # This starts a process for each connection. Under heavy traffic, use a real proxy, or let
-        # clients find the leader with `chubby leader` or a client library.
+        # clients find the leader with `chubby leader` or a client library. Each connection is
+        # preceded by an empty one, which tests whether the leader is listening.
         - name: forward
           restartPolicy: Always
           image: chubby:0.7.0
