@@ -146,7 +146,11 @@ final class Relay implements AutoCloseable {
         } else if (reply.hasCreateSession()) {
             reply.getCreateSessionBuilder().setReturnWithinMs(returnWithinMs);
         } else if (reply.hasKeepAlive()) {
-            reply.getKeepAliveBuilder().setReturnWithinMs(returnWithinMs);
+            Wire.KeepAliveReply.Builder alive =
+                    reply.getKeepAliveBuilder().setReturnWithinMs(returnWithinMs);
+            if (alive.getServersCount() > 0) {
+                alive.clearServers().addServers(address()).addAllServers(others);
+            }
         }
         if (call == newest || answersOldStreams) {
             call.sendMessage(Wire.Lanes.newBuilder().addLanes(Wire.Lane.newBuilder()
