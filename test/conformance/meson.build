@@ -59,6 +59,7 @@ foreach client : ['c', 'python', 'java', 'go']
 endforeach
 
 # Go with its race detector, and above all a JVM, need much CPU time, so CI runs only these cases.
+# The priorities keep the three tests from starting all their cells at the same time.
 foreach client, in_ci : {
   'c': [],
   'go': ['learned_members', 'joined_member', 'nxdomain', 'wrong_certificate', 'new_session',
@@ -67,8 +68,9 @@ foreach client, in_ci : {
 }
   words = [cell_run, files('names_test.py'), '--client', client]
   needs = [chubbyd_exe, chubby_exe, conformance_clients[client]]
-  test('conformance-' + client + '-names', python, args: words + in_ci, suite: 'cell',
-    timeout: 900, priority: 140, env: cell_env, depends: needs)
+  test('conformance-' + client + '-names', python, args: words + in_ci + fewer_at_once,
+    suite: 'cell', timeout: 900, priority: {'c': 250, 'go': 140, 'java': 100}[client],
+    env: cell_env, depends: needs)
   if in_ci.length() > 0
     test('conformance-' + client + '-names-long', python, is_parallel: client != 'java',
       args: words + (client == 'java' ? fewer_at_once : []), suite: ['cell', 'nightly'],
