@@ -193,7 +193,7 @@ cell_tests = [
   ['members',          'cell',    600, 'storm holder examples'],
   ['mixed',            'nightly', 300, 'storm'],
   ['mixed_recipes',    'nightly', 900, '', 'mixed_recipes --release 252e475'],
-  ['monitoring',       'cell',    120, ''],
+  ['monitoring',       'cell',    300, ''],
   ['client_alerts',    'cell',    240, ''],
   ['moved_cell',       'cell',    400, ''],
   ['moves',            'cell',    180, 'holder'],

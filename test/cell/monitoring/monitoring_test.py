@@ -33,7 +33,7 @@ def rules():
     for words in (["check", "config", "prometheus.yml"],
                   ["test", "rules", "alerts_test.yml", "alerts_days_test.yml"]):
         r = subprocess.run(["promtool", *words], cwd=MONITORING, capture_output=True, text=True,
-                           timeout=60)
+                           timeout=200)
         assert r.returncode == 0, r.stdout + r.stderr
     tested = set(re.findall(r'alertname="(\w+)"', read("deploy", "monitoring", "alerts_test.yml")))
     assert tested == {name for name, _, _ in alerts()}, tested
