@@ -51,6 +51,7 @@ class NamedScene(Scene):
         self.lease_s, self.drivers, self.excuse, self.locks = lease_s, [], None, 0
         self.cell = NamedCell(len(REPLICAS), tls=tls, lease_ms=master_lease_ms, forwarded=True,
                               addresses=lambda i: (f"{name_of(i)}:{PORT}", None))
+        self.was_election_slow = False
         self.relays: dict[int, Relay] = {}
         for i in REPLICAS:
             self.listen(i, f"127.0.1.{i}")
@@ -90,6 +91,8 @@ class NamedScene(Scene):
         self.locks += 1
         driver.send("lock", f"n{self.locks}", f"{PATH}-{self.locks}")
         answer = driver.take(None, "granted", "failed", "lost")
+        cases.assert_timely(answer[1] != "failed" or not self.was_election_slow,
+                            "the lock has failed after a slow election")
         assert answer[1] != "failed", f"in place of a grant: {' '.join(answer)}"
         cases.assert_timely(answer[1] != "lost" and driver.holds("a") and
                             not driver.said(None, "lost"), "the driver reports a loss")
@@ -160,5 +163,4 @@ class NamedScene(Scene):
         self.cell.kill(master)
         self.mend()
         self.master()
-        if (took_s := time.monotonic() - began) > self.lease_s / 3:
-            self.excuse = f"the cell had no master for {took_s:.1f} s"
+        self.was_election_slow = time.monotonic() - began > self.lease_s / 3

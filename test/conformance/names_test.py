@@ -216,6 +216,11 @@ def take_over(s: NamedScene, moved: Iterable[int], port: int) -> list[Relay]:
     return relays
 
 
+def has_rejected(relays: list[Relay]) -> bool:
+    """A client dials an address again after it has rejected the answer from there."""
+    return any(r.returned and r.accepted > 1 for r in relays)
+
+
 def assert_passes_over(s: NamedScene, command: list[str], moved: list[int]) -> None:
     """Another cell of the same name takes over the addresses of these replicas. DNS tells their new
     addresses only after the driver has dialled the old ones."""
@@ -225,7 +230,8 @@ def assert_passes_over(s: NamedScene, command: list[str], moved: list[int]) -> N
         s.names.open.clear()
         relays = take_over(s, moved, other.base + 1)
         cells.wait_for("a connection to each old address", lambda: all(r.accepted for r in relays))
-        time.sleep(LATE_S)  # The other cell answers meanwhile.
+        cells.wait_for("a response of the other cell", lambda: any(r.returned for r in relays))
+        time.sleep(LATE_S)  # A driver need not show that it has rejected the answer.
         s.names.open.set()
         s.assert_reconnects(d, token)
         assert not other.locks(), cases.violated(f"the other cell has granted {other.locks()}")
@@ -277,11 +283,11 @@ def new_session(command: list[str]) -> None:
         s.names.error = names_world.SERVFAIL
         s.tool("session", "end", str(s.who()["holders"][0]["session"]))
         d.expect("a", "lost")
-        time.sleep(2 * FRESH_S)
+        time.sleep(2 * FRESH_S)  # The last answer must age; nothing signals that.
         relays = take_over(s, REPLICAS, other.base + 1)
         d.send("lock", "b", f"{PATH}-b")
-        cells.wait_for("a connection to an old address", lambda: any(r.accepted for r in relays))
-        time.sleep(2 * LATE_S)  # The other cell answers meanwhile.
+        cells.wait_for("the driver to react to the other cell",
+                       lambda: has_rejected(relays) or other.locks())
         never(other.locks(), "the other cell has granted the lock")
         s.names.error = 0
         assert [d.granted("b")] == s.tokens(f"{PATH}-b")
