@@ -3,6 +3,7 @@
 package chubby
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -32,19 +33,27 @@ type testDNS struct {
 	holds   sync.Map // by name, a channel that delays the answers until it is closed
 }
 
-func newDNS(t *testing.T) *testDNS {
-	dns, usual := new(testDNS), net.DefaultResolver
-	t.Cleanup(func() {
-		names.mu.Lock()
-		defer names.mu.Unlock()
-		net.DefaultResolver, names.entries = usual, nil
-	})
+var currentDNS atomic.Pointer[testDNS]
+
+// The resolver is replaced only once, because every dial reads it, even one of a finished test.
+func init() {
 	net.DefaultResolver = &net.Resolver{PreferGo: true,
 		Dial: func(context.Context, string, string) (net.Conn, error) {
 			near, far := net.Pipe()
-			go dns.answer(far)
+			go cmp.Or(currentDNS.Load(), new(testDNS)).answer(far)
 			return near, nil
 		}}
+}
+
+func newDNS(t *testing.T) *testDNS {
+	dns := new(testDNS)
+	currentDNS.Store(dns)
+	t.Cleanup(func() {
+		currentDNS.Store(nil)
+		names.mu.Lock()
+		defer names.mu.Unlock()
+		names.entries = nil
+	})
 	return dns
 }
 

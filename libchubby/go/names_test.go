@@ -37,7 +37,7 @@ func answerDNS(conn net.Conn, host byte) {
 }
 
 // isInOwnProcess reports whether the test runs alone, as it must to replace the resolver. If not,
-// it runs the test in a new process.
+// it runs the test in a new process. Replace the resolver before anything dials: every dial reads it.
 func isInOwnProcess(t *testing.T) bool {
 	t.Parallel()
 	if os.Getenv("OWN_RESOLVER") != "" {
@@ -55,9 +55,8 @@ func TestCloseEndsHangingLookup(t *testing.T) {
 	if !isInOwnProcess(t) {
 		return
 	}
-	cell := chubbytest.Start(t, chubbytest.Options{})
 	var isClosed, wasCancelled atomic.Bool
-	hanging, goroutines := make(chan struct{}, 100), runtime.NumGoroutine()
+	hanging := make(chan struct{}, 100)
 	net.DefaultResolver = &net.Resolver{PreferGo: true,
 		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			if ctx.Err() == nil {
@@ -68,9 +67,14 @@ func TestCloseEndsHangingLookup(t *testing.T) {
 			}
 			return nil, ctx.Err()
 		}}
+	cell := chubbytest.Start(t, chubbytest.Options{})
+	goroutines := runtime.NumGoroutine()
 	cell.Config.Servers = append(cell.Config.Servers, "silent.test:7401")
 	c := cell.Client(t)
 	must(c.Lock(t.Context(), path))
+	for len(hanging) > 0 { // These queries may be about to time out.
+		<-hanging
+	}
 	<-hanging
 	isClosed.Store(true)
 	equal(t, c.Close(), nil)
@@ -80,7 +84,7 @@ func TestCloseEndsHangingLookup(t *testing.T) {
 			t.Fatal("goroutines are left")
 		}
 	}
-	equal(t, wasCancelled.Load(), true)
+	eventually(t, "the lookup to be cancelled", wasCancelled.Load)
 }
 
 func TestNameWithUnderscoreChangesAddress(t *testing.T) {
