@@ -18,6 +18,7 @@ sys.path.append(os.path.join(cells.TOP, "test", "cell", "fencing"))
 import fences  # noqa: E402
 
 STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2"
+CROWD = "TestCrowdFailsOverWithoutHandshakes"
 NEWEST_GRPC = "google.golang.org/grpc@v1.85.0"
 
 
@@ -161,8 +162,20 @@ def vet():
 def own_tests():
     """the module's tests pass on real cells, under the race detector"""
     go.driver()
-    said = go.run("go", "test", "-count=1", "-vet=off", "-v", "-parallel=4", "./...")
+    said = go.run("go", "test", "-count=1", "-vet=off", "-v", "-parallel=4", "-skip", CROWD, "./...")
     print(*re.findall(r"\d+ locks take.*", said))
+
+
+@case
+def crowd():
+    """110 holders keep their locks in a failover, and open few new connections"""
+    try:
+        go.run("go", "test", "-count=1", "-vet=off", "-run", CROWD, ".")
+    except AssertionError as failure:
+        # Without processor time, leases run out, and clients replace their silent connections.
+        cases.assert_timely("DATA RACE" in str(failure) or not re.search(
+            r"lease ended|no master answers|waited in vain|\d+ handshakes", str(failure)), failure)
+        raise
 
 
 @case

@@ -3,6 +3,7 @@ import fcntl
 import functools
 import hashlib
 import os
+import re
 import subprocess
 
 from lib import cases
@@ -19,7 +20,9 @@ def run(*words, cwd=MODULE, **variables):
            "GOFLAGS": "-race -buildvcs=false", **variables}
     r = subprocess.run(words, cwd=cwd, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                        text=True, check=False)
-    assert r.returncode == 0, f"{' '.join(words)}:\n{r.stdout}"
+    # The summary of test/run shows only the first line.
+    failed = re.findall(r"--- FAIL: \S+|DATA RACE", r.stdout)
+    assert r.returncode == 0, f"{' '.join(words)}: {', '.join(failed)}\n{r.stdout}"
     return r.stdout
 
 
