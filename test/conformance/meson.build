@@ -64,7 +64,7 @@ foreach client, in_ci : {
   'c': [],
   'go': ['learned_members', 'joined_member', 'nxdomain', 'wrong_certificate', 'new_session',
     'first_address_frozen'],
-  'java': ['learned_members', 'joined_member', 'first_address_frozen'],
+  'java': ['learned_members', 'joined_member', 'new_session', 'first_address_frozen'],
 }
   words = [cell_run, files('names_test.py'), '--client', client]
   needs = [chubbyd_exe, chubby_exe, conformance_clients[client]]

@@ -52,6 +52,8 @@ final class HostLookup implements Supplier<List<InetAddress>> {
     private long spelledMs;
     /** What the JVM last said about the name as given, or null before the first lookup. */
     private List<InetAddress> lastCached;
+    /** When that answer last came from the resolver, as far as the cache's lifetime tells. */
+    private long cachedMs;
     private boolean hasBypassedCache;
 
     HostLookup(String host) {
@@ -89,8 +91,14 @@ final class HostLookup implements Supplier<List<InetAddress>> {
         List<InetAddress> before = lastCached;
         found = cached(host);
         lastCached = found;
-        // While DNS fails, an old answer from the cache must not replace a newer one.
-        return hasBypassedCache && found.equals(before) ? List.of() : found;
+        // While DNS fails, the cache repeats an old answer. That must neither replace a newer
+        // answer, nor count as a confirmation of its addresses.
+        if (found.equals(before)
+                && (hasBypassedCache || Deadline.nowMs() - cachedMs <= cacheTimeMs())) {
+            return List.of();
+        }
+        cachedMs = Deadline.nowMs();
+        return found;
     }
 
     private List<InetAddress> current() {
