@@ -435,7 +435,8 @@ static int who_at_finish(struct inquiry *q)
 	const int answer = q->count > 0 ? 0 : is_complete(q) ? EXIT_NOBODY : EXIT_NO_HISTORY;
 	struct inquiry before = {.cli = q->cli,
 				 .master = q->master,
-				 .when.last_unix_ms = q->when.first_unix_ms,
+				 /* An older hold that was retained need not be the previous one. */
+				 .when = {q->complete_after_unix_ms, q->when.first_unix_ms},
 				 .limit = 1,
 				 .role = "before"};
 	int status = answer == EXIT_NOBODY ? nobody_show(q, &before) : 0;

@@ -68,8 +68,9 @@
 #define CELL_MEMBERS_MAX_BYTES ((size_t)160 << 10) /* as WIRE_MEMBERS_MAX_BYTES */
 /* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi, 4 has cache
  * leases and the owners of locks, and 5 has the history and the search for circles. CONTRIBUTING.md
- * lists what 6, 8 and 9 have. 7 has znodes and guests. */
-#define CELL_FORMAT 9
+ * lists what 6 and 8 to 10 have. 7 has znodes and guests. */
+#define CELL_FORMAT 10
+#define CELL_FORMAT_SERIES 10      /* history_page.series */
 #define CELL_FORMAT_DELAY_MARKS 9  /* cell_meta.delay_marks */
 #define CELL_FORMAT_ABSENCE 9      /* lock_waiter.is_absent */
 #define CELL_FORMAT_RESTORE_WAIT 9 /* cell_meta.restore_wait */
@@ -681,14 +682,19 @@ struct session {
 	struct cell_claim *claim; /* NULL unless it is a claim */
 };
 
+/* The pages of a path form up to three series: see history_series.c. These values are stored. */
+enum history_series { SERIES_RECENT, SERIES_ABNORMAL, SERIES_NORMAL, SERIES_END };
+
 struct history_page {
 	uint64_t first; /* number of its first hold */
 	struct bytes path;
-	/* Each hold of the path that ended after this time is in this page, or in a later one. */
+	/* Each hold of the path that ended after this time is in this page, or in a later one. It is
+	 * 0 outside SERIES_RECENT, where it has no meaning. */
 	int64_t complete_after_unix_ms;
 	struct bytes holds; /* owned; history_holds.c has their form */
 	uint64_t acl_hash;  /* history_acl_hash() of the ephemeral nodes that were held; else 0 */
 	uint32_t crowd;     /* marks a one-off name: see history_crowds.c */
+	uint32_t series;    /* enum history_series */
 };
 
 /* All fields are zero before CELL_FORMAT_HISTORY. */
@@ -1049,9 +1055,6 @@ const struct node *cell_guest_node_after(const struct cell *c, struct session_id
 uint64_t cell_znode_count(const struct cell *c);
 /* Returns the root of znodes with the next higher instance, or NULL. */
 const struct node *cell_znode_root_after(const struct cell *c, uint64_t after);
-/* Whether the waiter blocks nobody: it is a probe, or the standby of a ZooKeeper leader latch. */
-bool cell_waiter_is_passive(const struct cell *c, const struct lock *l,
-			    const struct lock_waiter *w);
 uint64_t cell_guest_count(const struct cell *c);
 /* Returns the latest revision at which a znode was created, written or deleted. Scans all nodes. */
 uint64_t cell_znodes_changed_at(const struct cell *c);
@@ -1124,6 +1127,12 @@ enum hold_end {
 	HOLD_TIMED_OUT, /* a claim reached its deadline */
 	HOLD_DIED,      /* the holder's process was reported dead */
 };
+
+/* Deleting the node is how a worker completes a job. */
+static inline bool hold_end_is_normal(enum hold_end end)
+{
+	return end == HOLD_RELEASED || end == HOLD_SESSION_CLOSED || end == HOLD_NODE_DELETED;
+}
 
 /* A hold that has ended. Its texts are borrowed until the next cell_apply(). */
 struct past_hold {
@@ -1248,6 +1257,7 @@ const char *cell_invariants(const struct cell *c);
 /* The interface of claims depends on the types above. */
 #include "cell/claims/claims.h"
 #include "cell/history_search.h"
+#include "cell/standbys.h"
 #include "cell/session_locks.h"
 #include "cell/slot_groups.h"
 

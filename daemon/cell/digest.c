@@ -267,6 +267,8 @@ struct digest digest_of_page(const struct history_page *p)
 		put_u64(&i, p->acl_hash);
 		put_u64(&i, p->crowd);
 	}
+	if (p->series != SERIES_RECENT)
+		put_u64(&i, p->series);
 	return image_hash(&i);
 }
 

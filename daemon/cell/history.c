@@ -17,6 +17,8 @@
  * keep a small part, so that their latest holds can still be looked up. */
 #define CROWDS_MAX_DIVISOR 4
 #define CROWDS_MIN_DIVISOR 32
+/* In a full history, retained holds keep a quarter of the size. */
+#define RETAINED_DIVISOR 4
 
 /* ---- limits -------------------------------------------------------------------------------- */
 
@@ -61,7 +63,7 @@ struct history_totals cell_history_totals(const struct cell *c)
 
 bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms)
 {
-	const struct page_entry *oldest = TAILQ_FIRST(&c->history->by_age);
+	const struct page_entry *oldest = page_oldest(c);
 	const struct history_limits limits = cell_history_limits(c);
 
 	return oldest != NULL &&
@@ -71,38 +73,44 @@ bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms)
 		 oldest->last.ended_unix_ms < wall_unix_ms - limits.age_ms));
 }
 
-static struct page_entry *page_to_remove(struct cell *c)
+/* Returns NULL if no page has to go for lack of space. */
+static struct page_entry *page_to_yield(struct cell *c)
 {
 	struct history *h = c->history;
 	const uint64_t limit_bytes = space_for_history(c);
 	const bool is_full = h->totals.size_bytes > limit_bytes;
 
+	if (is_full && h->retained_size_bytes > limit_bytes / RETAINED_DIVISOR)
+		return largest_share_oldest_page(&h->retained_by_size);
 	if (h->crowds_size_bytes >
 	    limit_bytes / (is_full ? CROWDS_MIN_DIVISOR : CROWDS_MAX_DIVISOR))
 		return largest_share_oldest_page(&h->crowds_by_size);
 	if (c->meta.format >= CELL_FORMAT_SHARES && is_full)
 		return largest_share_oldest_page(&h->shares_by_size);
-	return TAILQ_FIRST(&h->by_age);
+	return NULL;
 }
 
-static void remove_excess(struct cell *c, uint32_t pages)
+static void remove_excess(struct cell *c, int32_t pages)
 {
-	while (pages-- > 0 && cell_history_has_excess(c, c->meta.wall_unix_ms))
-		page_remove(c, page_to_remove(c));
-}
+	while (pages > 0 && cell_history_has_excess(c, c->meta.wall_unix_ms)) {
+		struct page_entry *p = page_to_yield(c);
 
-/* Removes the first pages of a path, as long as the others have enough holds. */
-static void remove_excess_of(struct cell *c, struct path_history *of)
-{
-	const uint32_t limit = cell_history_limits(c).holds;
-
-	for (uint32_t i = 0; i < PAGES_FOR_A_HOLD; i++) {
-		struct page_entry *first = TAILQ_FIRST(&of->pages);
-
-		if (of->holds - first->count < limit)
-			return;
-		page_remove(c, first);
+		if (p != NULL) {
+			pages -= series_yield(c, p);
+		} else {
+			page_remove(c, page_oldest(c));
+			pages--;
+		}
 	}
+}
+
+/* Retaining holds frees no space, so a run of abnormal ones could keep the history too large. */
+static void enforce_size(struct cell *c)
+{
+	for (int i = 0; i < PAGES_FOR_A_HOLD && c->meta.format >= CELL_FORMAT_SERIES &&
+			c->history->totals.size_bytes > space_for_history(c);
+	     i++)
+		page_remove(c, page_to_yield(c));
 }
 
 void history_tend(struct cell *c, int64_t former_unix_ms)
@@ -200,6 +208,7 @@ void history_add(struct cell *c, const struct node *n, struct past_hold *hold, e
 {
 	const bool outlives_node = n->ephemeral && c->meta.format >= CELL_FORMAT_CROWDS;
 	uint8_t alias[CELL_PATH_MAX_BYTES];
+	struct path_history *recent;
 
 	if (!history_is_kept(c))
 		return;
@@ -207,11 +216,12 @@ void history_add(struct cell *c, const struct node *n, struct past_hold *hold, e
 	hold->end = end;
 	hold->ended = c->meta.revision;
 	hold->ended_unix_ms = c->meta.wall_unix_ms;
-	remove_excess_of(c, pages_append(c,
-					 n->znode != NULL ? path_alias(n->path, n->instance, alias)
-							  : n->path,
-					 outlives_node ? history_acl_hash(n) : 0, hold));
+	recent = pages_append(c,
+			      n->znode != NULL ? path_alias(n->path, n->instance, alias) : n->path,
+			      SERIES_RECENT, outlives_node ? history_acl_hash(n) : 0, hold);
+	series_trim(c, recent, PAGES_FOR_A_HOLD);
 	remove_excess(c, PAGES_FOR_A_HOLD);
+	enforce_size(c);
 }
 
 void history_note(struct cell *c, const struct node_entry *n, uint32_t position, enum hold_end end)

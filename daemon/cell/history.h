@@ -3,6 +3,7 @@
  *
  *   history.c        notes a hold, and keeps the limits
  *   history_pages.c  the pages and their indexes; loads and checks them
+ *   history_series.c which holds outlive their page
  *   history_shares.c which page is removed when the history is too large
  *   history_crowds.c which paths are one-off names
  *   history_holds.c  the bytes of a hold in a page
@@ -13,8 +14,9 @@
  * cost a busy lock two statements of SQLite for each release. Only the last page of a path grows,
  * and pages are removed as a whole.
  *
- * All pages stand in one list, in the order of their last holds. So the page that is too old next
- * is the first one of that list, and it is also the first one of its path.
+ * All recent pages stand in one list, in the order of their last holds. So the page that is too old
+ * next is the first one of that list, and it is also the first one of its path. The pages of the
+ * other series receive their holds in another order, so a tree sorts them.
  */
 #ifndef CHUBBY_CELL_HISTORY_H
 #define CHUBBY_CELL_HISTORY_H
@@ -34,6 +36,7 @@
 RB_HEAD(group_tree, name_group);
 TAILQ_HEAD(page_list, page_entry);
 RB_HEAD(page_tree, page_entry);
+RB_HEAD(retained_tree, page_entry);
 RB_HEAD(path_tree, path_history);
 RB_HEAD(share_path_tree, path_history);
 RB_HEAD(share_name_tree, history_share);
@@ -50,23 +53,27 @@ struct hold_base {
 struct page_entry {
 	struct history_page page; /* its path is borrowed from `of` */
 	RB_ENTRY(page_entry) by_first;
-	TAILQ_ENTRY(page_entry) by_age;
+	union {
+		TAILQ_ENTRY(page_entry) by_age; /* in SERIES_RECENT */
+		RB_ENTRY(page_entry) retained_by_age;
+	};
 	TAILQ_ENTRY(page_entry) in_path;
 	struct path_history *of;
 	struct tracked row;
 	/* These are derived from the holds. */
-	uint32_t count;
+	uint32_t count, abnormal_count;
 	struct hold_base last;
 	int64_t first_ended_unix_ms;
 	int64_t from_unix_ms, to_unix_ms; /* all times of the holds lie between these */
 };
 
-/* A path that has at least one page. */
+/* One series of a path, which has at least one page. */
 struct path_history {
 	RB_ENTRY(path_history) link;
 	struct bytes path; /* follows in the same memory */
+	enum history_series series;
 	struct page_list pages;
-	uint64_t holds;
+	uint32_t holds, abnormal_holds;
 	uint64_t size_bytes; /* of its pages */
 	RB_ENTRY(path_history) in_share;
 	struct name_group *group; /* the narrowest one that counts it; NULL unless it is ordinary */
@@ -89,9 +96,10 @@ struct history {
 	struct page_tree pages; /* owned */
 	struct path_tree paths; /* owned */
 	struct page_list by_age;
-	struct share_name_tree shares;                         /* owned */
-	struct share_size_tree shares_by_size, crowds_by_size; /* each share is in one of them */
-	uint64_t crowds_size_bytes;
+	struct retained_tree retained_by_age;
+	struct share_name_tree shares; /* owned; each one is also in one of the next three trees */
+	struct share_size_tree shares_by_size, crowds_by_size, retained_by_size;
+	uint64_t crowds_size_bytes, retained_size_bytes;
 	struct group_tree groups; /* owned; the widest ones */
 	struct key_cache latest_principal, latest_program, latest_directory, latest_name;
 	struct history_totals totals;
@@ -109,17 +117,21 @@ uint32_t holds_read(struct bytes holds, struct past_hold ret_holds[HISTORY_PAGE_
 
 struct history *history_new(void);
 void history_free(struct history *h);
-struct path_history *path_history_find(const struct cell *c, struct bytes path);
+struct path_history *path_history_find(const struct cell *c, struct bytes path,
+				       enum history_series series);
 struct page_entry *page_find(const struct cell *c, uint64_t first);
 /* Returns the first page at or above `first`. */
 struct page_entry *page_from(const struct cell *c, uint64_t first);
-/* These return the nearest page below `first`, and the nearest path above `path`. */
+/* Returns the nearest page below `first`. */
 struct page_entry *page_before(const struct cell *c, uint64_t first);
-struct path_history *path_history_after(const struct cell *c, struct bytes path);
-/* Adds the hold to the last page of the path, or begins a page for it. Returns the path's pages. */
-struct path_history *pages_append(struct cell *c, struct bytes path, uint64_t acl_hash,
-				  const struct past_hold *hold);
-/* Removes a page that is the first one of its path, and the path with its last page. */
+/* Returns the page whose last hold is the oldest, or NULL. */
+struct page_entry *page_oldest(const struct cell *c);
+/* Returns the first series at or after the given one, in the order of paths and then of series. */
+struct path_history *path_history_from(const struct cell *c, struct bytes path, uint32_t series);
+/* Adds the hold to the last page of the series, or begins a page for it. Returns the series. */
+struct path_history *pages_append(struct cell *c, struct bytes path, enum history_series series,
+				  uint64_t acl_hash, const struct past_hold *hold);
+/* Removes a page that is the first one of its series, and the series with its last page. */
 void page_remove(struct cell *c, struct page_entry *p);
 
 MUST_USE enum error page_load(struct cell *c, const struct history_page *stored);
@@ -127,6 +139,16 @@ MUST_USE enum error page_load(struct cell *c, const struct history_page *stored)
 void pages_link(struct cell *c);
 /* Returns NULL, or what is wrong with the pages (C8). */
 const char *pages_check(const struct cell *c);
+
+/* ---- history_series.c ---------------------------------------------------------------------- */
+
+/* Returns how many holds a page of the series may have. */
+uint32_t series_page_holds(const struct cell *c, enum history_series series);
+/* Discards holds of the path until it is within the limit on holds, or `work` is used up. */
+void series_trim(struct cell *c, struct path_history *recent, int32_t work);
+/* Removes a page for lack of space, but retains the abnormal holds of a recent one. Returns the
+ * work that this took, in which removing a page counts as 1. */
+int32_t series_yield(struct cell *c, struct page_entry *p);
 
 /* ---- history_shares.c ---------------------------------------------------------------------- */
 

@@ -176,7 +176,8 @@ void groups_join(struct history *h, struct path_history *of, const struct past_h
 	struct name_group *wider = NULL;
 	uint64_t keys[GROUP_LEVELS];
 
-	if (TAILQ_LAST(&of->pages, page_list)->page.crowd != CROWD_NONE)
+	if (of->series != SERIES_RECENT ||
+	    TAILQ_LAST(&of->pages, page_list)->page.crowd != CROWD_NONE)
 		return;
 	group_keys(h, of->path, first, keys);
 	for (int level = 0; level < GROUP_LEVELS; level++) {
@@ -224,7 +225,7 @@ uint32_t crowd_with_hold(const struct cell *c, const struct path_history *of,
 	const struct page_entry *last = TAILQ_LAST(&of->pages, page_list);
 	int64_t from_unix_ms;
 
-	if (c->meta.format < CELL_FORMAT_CROWDS)
+	if (c->meta.format < CELL_FORMAT_CROWDS || of->series != SERIES_RECENT)
 		return CROWD_NONE;
 	if (last == NULL)
 		return crowd_of_new_path(c, of->path, hold);

@@ -22,11 +22,20 @@ static int page_compare(const struct page_entry *a, const struct page_entry *b)
 
 static int path_compare(const struct path_history *a, const struct path_history *b)
 {
-	return bytes_compare(a->path, b->path);
+	const int order = bytes_compare(a->path, b->path);
+
+	return order != 0 ? order : (int)a->series - (int)b->series;
+}
+
+static int age_compare(const struct page_entry *a, const struct page_entry *b)
+{
+	return a->last.number < b->last.number ? -1 : a->last.number > b->last.number;
 }
 
 RB_PROTOTYPE(page_tree, page_entry, by_first, page_compare)
 RB_PROTOTYPE(path_tree, path_history, link, path_compare)
+RB_PROTOTYPE(retained_tree, page_entry, retained_by_age, age_compare)
+RB_GENERATE(retained_tree, page_entry, retained_by_age, age_compare)
 RB_GENERATE(page_tree, page_entry, by_first, page_compare)
 RB_GENERATE(path_tree, path_history, link, path_compare)
 
@@ -57,11 +66,13 @@ void history_free(struct history *h)
 	free(h);
 }
 
-struct path_history *path_history_find(const struct cell *c, struct bytes path)
+struct path_history *path_history_find(const struct cell *c, struct bytes path,
+				       enum history_series series)
 {
 	struct path_history key;
 
 	key.path = path;
+	key.series = series;
 	return RB_FIND(path_tree, &c->history->paths, &key);
 }
 
@@ -81,15 +92,23 @@ struct page_entry *page_before(const struct cell *c, uint64_t first)
 			 : RB_MAX(page_tree, &c->history->pages);
 }
 
-struct path_history *path_history_after(const struct cell *c, struct bytes path)
+struct page_entry *page_oldest(const struct cell *c)
 {
-	struct path_history key, *of;
+	struct page_entry *recent = TAILQ_FIRST(&c->history->by_age), *retained;
+
+	if (RB_EMPTY(&c->history->retained_by_age))
+		return recent;
+	retained = RB_MIN(retained_tree, &c->history->retained_by_age);
+	return recent != NULL && age_compare(recent, retained) < 0 ? recent : retained;
+}
+
+struct path_history *path_history_from(const struct cell *c, struct bytes path, uint32_t series)
+{
+	struct path_history key;
 
 	key.path = path;
-	of = RB_NFIND(path_tree, &c->history->paths, &key);
-	return of != NULL && bytes_equal(of->path, path)
-		       ? RB_NEXT(path_tree, &c->history->paths, of)
-		       : of;
+	key.series = (enum history_series)series;
+	return RB_NFIND(path_tree, &c->history->paths, &key);
 }
 
 struct page_entry *page_find(const struct cell *c, uint64_t first)
@@ -122,15 +141,34 @@ static void page_size_subtract(struct cell *c, const struct page_entry *p)
 	p->of->size_bytes -= page_cost_bytes(p);
 }
 
-static struct path_history *path_history_ensure(struct cell *c, struct bytes path)
+/* A recent page must be the newest one. */
+static void age_insert(struct history *h, struct page_entry *p)
 {
-	struct path_history *of = path_history_find(c, path);
+	if (p->page.series == SERIES_RECENT)
+		TAILQ_INSERT_TAIL(&h->by_age, p, by_age);
+	else
+		RB_INSERT(retained_tree, &h->retained_by_age, p);
+}
+
+static void age_remove(struct history *h, struct page_entry *p)
+{
+	if (p->page.series == SERIES_RECENT)
+		TAILQ_REMOVE(&h->by_age, p, by_age);
+	else
+		RB_REMOVE(retained_tree, &h->retained_by_age, p);
+}
+
+static struct path_history *path_history_ensure(struct cell *c, struct bytes path,
+						enum history_series series)
+{
+	struct path_history *of = path_history_find(c, path, series);
 
 	if (of != NULL)
 		return of;
 	of = mem_zalloc(sizeof(*of) + path.size);
 	memcpy(of + 1, path.data, path.size);
 	of->path = (struct bytes){(const uint8_t *)(of + 1), path.size};
+	of->series = series;
 	TAILQ_INIT(&of->pages);
 	RB_INSERT(path_tree, &c->history->paths, of);
 	return of;
@@ -142,9 +180,9 @@ static struct page_entry *page_new(struct cell *c, struct path_history *of, uint
 {
 	struct page_entry *p = mem_zalloc(sizeof(*p));
 
-	p->page = (struct history_page){.first = first,
-					.path = of->path,
-					.complete_after_unix_ms = complete_after_unix_ms};
+	p->page = (struct history_page){.first = first, .path = of->path, .series = of->series};
+	if (of->series == SERIES_RECENT)
+		p->page.complete_after_unix_ms = complete_after_unix_ms;
 	p->of = of;
 	p->from_unix_ms = INT64_MAX;
 	p->to_unix_ms = INT64_MIN;
@@ -181,6 +219,8 @@ static void page_count_hold(struct cell *c, struct page_entry *p, const struct p
 		p->from_unix_ms = hold->since_unix_ms;
 	if (hold->ended_unix_ms > p->to_unix_ms)
 		p->to_unix_ms = hold->ended_unix_ms;
+	p->abnormal_count += !hold_end_is_normal(hold->end);
+	p->of->abnormal_holds += !hold_end_is_normal(hold->end);
 	p->of->holds++;
 	c->history->totals.holds++;
 }
@@ -188,36 +228,36 @@ static void page_count_hold(struct cell *c, struct page_entry *p, const struct p
 /* A clock that has gone back closes the page too. */
 static bool page_has_room(const struct page_entry *p, const struct past_hold *hold, size_t size)
 {
-	return p->count < HISTORY_PAGE_HOLDS_MAX &&
-	       p->page.path.size + p->page.holds.size + size <= SMALL_PAGE_BYTES &&
+	return p->page.path.size + p->page.holds.size + size <= SMALL_PAGE_BYTES &&
 	       (uint64_t)hold->ended_unix_ms - (uint64_t)p->first_ended_unix_ms <= PAGE_SPAN_MS;
 }
 
-struct path_history *pages_append(struct cell *c, struct bytes path, uint64_t acl_hash,
-				  const struct past_hold *hold)
+struct path_history *pages_append(struct cell *c, struct bytes path, enum history_series series,
+				  uint64_t acl_hash, const struct past_hold *hold)
 {
-	struct path_history *of = path_history_ensure(c, path);
+	struct path_history *of = path_history_ensure(c, path, series);
 	struct page_entry *p = TAILQ_LAST(&of->pages, page_list);
 	const uint32_t crowd = crowd_with_hold(c, of, hold);
 	uint8_t bytes[HISTORY_PAGE_MAX_BYTES];
-	const bool is_open = p != NULL && p->page.acl_hash == acl_hash && page_has_room(p, hold, 0);
+	const bool is_open = p != NULL && p->page.acl_hash == acl_hash &&
+			     p->count < series_page_holds(c, series) && page_has_room(p, hold, 0);
 	size_t size = is_open ? hold_write(hold, &p->last, bytes) : 0;
 
 	if (is_open && page_has_room(p, hold, size)) {
-		TAILQ_REMOVE(&c->history->by_age, p, by_age);
+		age_remove(c->history, p);
 	} else {
 		p = page_new(c, of, hold->number,
 			     p != NULL ? p->last.ended_unix_ms : c->meta.history.forgotten_unix_ms);
 		TAILQ_INSERT_TAIL(&of->pages, p, in_path);
 		size = hold_write(hold, &p->last, bytes);
 	}
-	TAILQ_INSERT_TAIL(&c->history->by_age, p, by_age);
 	p->page.acl_hash = acl_hash;
 	p->page.crowd = crowd;
 	if (p->count == 0)
 		groups_join(c->history, of, hold);
 	page_add_bytes(c, p, (struct bytes){bytes, size});
 	page_count_hold(c, p, hold);
+	age_insert(c->history, p);
 	page_touch(c, &p->page, &p->row);
 	share_assign(c->history, of, hold);
 	return of;
@@ -230,16 +270,18 @@ void page_remove(struct cell *c, struct page_entry *p)
 
 	CHECK(p == TAILQ_FIRST(&of->pages));
 	TAILQ_REMOVE(&of->pages, p, in_path);
-	TAILQ_REMOVE(&h->by_age, p, by_age);
+	age_remove(h, p);
 	RB_REMOVE(page_tree, &h->pages, p);
 	row_forget(c, ROW_PAGE, p->page.first, &p->row);
 	of->holds -= p->count;
+	of->abnormal_holds -= p->abnormal_count;
 	h->totals.holds -= p->count;
 	page_size_subtract(c, p);
 	if (of->holds > 0) {
 		share_update(h, of);
 	} else {
-		if (p->last.ended_unix_ms > c->meta.history.forgotten_unix_ms)
+		if (of->series == SERIES_RECENT &&
+		    p->last.ended_unix_ms > c->meta.history.forgotten_unix_ms)
 			c->meta.history.forgotten_unix_ms = p->last.ended_unix_ms;
 		RB_REMOVE(path_tree, &h->paths, of);
 		share_leave(h, of);
@@ -259,13 +301,14 @@ enum error page_load(struct cell *c, const struct history_page *stored)
 	uint32_t count;
 
 	if (stored == NULL || path_check(stored->path) != ERROR_OK ||
-	    stored->holds.size > HISTORY_PAGE_MAX_BYTES || page_find(c, stored->first) != NULL)
+	    stored->series >= SERIES_END || stored->holds.size > HISTORY_PAGE_MAX_BYTES ||
+	    page_find(c, stored->first) != NULL)
 		return ERROR_STORAGE_CORRUPT;
 	count = holds_read(stored->holds, holds);
 	if (count == 0 || holds[0].number != stored->first)
 		return ERROR_STORAGE_CORRUPT;
-	p = page_new(c, path_history_ensure(c, stored->path), stored->first,
-		     stored->complete_after_unix_ms);
+	p = page_new(c, path_history_ensure(c, stored->path, (enum history_series)stored->series),
+		     stored->first, stored->complete_after_unix_ms);
 	p->page.acl_hash = stored->acl_hash;
 	p->page.crowd = stored->crowd;
 	page_add_bytes(c, p, stored->holds);
@@ -277,10 +320,7 @@ enum error page_load(struct cell *c, const struct history_page *stored)
 
 static int compare_ages(const void *left, const void *right)
 {
-	const uint64_t a = (*(struct page_entry *const *)left)->last.number;
-	const uint64_t b = (*(struct page_entry *const *)right)->last.number;
-
-	return a < b ? -1 : a > b;
+	return age_compare(*(struct page_entry *const *)left, *(struct page_entry *const *)right);
 }
 
 static void shares_link(struct cell *c)
@@ -310,7 +350,7 @@ void pages_link(struct cell *c)
 		all[count++] = p;
 	qsort(all, count, sizeof(struct page_entry *), compare_ages);
 	for (size_t i = 0; i < count; i++) {
-		TAILQ_INSERT_TAIL(&c->history->by_age, all[i], by_age);
+		age_insert(c->history, all[i]);
 		TAILQ_INSERT_TAIL(&all[i]->of->pages, all[i], in_path);
 	}
 	free(all);
@@ -319,22 +359,24 @@ void pages_link(struct cell *c)
 
 const char *pages_check(const struct cell *c)
 {
-	const struct history *h = c->history;
+	struct history *h = c->history;
 	struct history_totals totals = {0};
-	const struct page_entry *p;
-	uint64_t before = 0;
+	struct page_entry *p;
 
-	TAILQ_FOREACH(p, &h->by_age, by_age)
-	{
+	RB_FOREACH(p, page_tree, &h->pages) {
 		const struct page_entry *next = TAILQ_NEXT(p, in_path);
+		const struct page_entry *newer = p->page.series == SERIES_RECENT
+							 ? TAILQ_NEXT(p, by_age)
+							 : NULL;
 
-		if (p->last.number <= before ||
-		    (next != NULL && next->page.first <= p->last.number))
+		if ((next != NULL && next->page.first <= p->last.number) ||
+		    (newer != NULL && age_compare(p, newer) >= 0) ||
+		    (p->page.series != SERIES_RECENT &&
+		     RB_FIND(retained_tree, &h->retained_by_age, p) != p))
 			return "C8: pages of the history overlap";
 		if (p->last.number > c->meta.history.last_number ||
 		    p->last.ended.n > c->meta.revision.n)
 			return "C8: a hold in the history is newer than the cell";
-		before = p->last.number;
 		totals.holds += p->count;
 		totals.size_bytes += page_cost_bytes(p);
 	}

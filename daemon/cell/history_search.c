@@ -175,25 +175,20 @@ static bool page_matches(const struct cell *c, struct hold_search *s, const stru
 	return overlaps;
 }
 
-/* Deleting the node is how a worker completes a job. */
-static bool is_normal(enum hold_end end)
-{
-	return end == HOLD_RELEASED || end == HOLD_SESSION_CLOSED || end == HOLD_NODE_DELETED;
-}
-
 static void page_search(const struct cell *c, struct hold_search *s, const struct page_entry *p)
 {
 	struct past_hold holds[HISTORY_PAGE_HOLDS_MAX];
 	uint64_t first_token;
 
-	if (!page_matches(c, s, p, &first_token))
+	if (!page_matches(c, s, p, &first_token) || (s->abnormal && p->abnormal_count == 0))
 		return;
 	for (uint32_t i = holds_read(p->page.holds, holds); i > 0; i--) {
 		const struct past_hold *h = &holds[i - 1];
 
 		s->work += HOLD_WORK;
 		if (h->token.n >= first_token && h->ended_unix_ms >= s->since_unix_ms &&
-		    h->since_unix_ms <= s->until_unix_ms && !(s->abnormal && is_normal(h->end)))
+		    h->since_unix_ms <= s->until_unix_ms &&
+		    !(s->abnormal && hold_end_is_normal(h->end)))
 			s->take_hold(s, &p->page, h);
 	}
 }
@@ -217,12 +212,17 @@ static bool pages_gather(const struct cell *c, struct hold_search *s, struct can
 {
 	uint8_t text[CELL_PATH_MAX_BYTES + 1];
 	const struct bytes below = prefix_below(s, text);
-	const struct path_history *of = path_history_find(c, s->path);
+	const struct path_history *of;
 
-	if (of != NULL && !path_gather(c, s, of, found))
-		return false;
-	for (of = path_history_after(c, below); of != NULL && has_prefix(of->path, below);
-	     of = path_history_after(c, of->path)) {
+	for (of = path_history_from(c, s->path, SERIES_RECENT);
+	     of != NULL && bytes_equal(of->path, s->path);
+	     of = path_history_from(c, of->path, of->series + 1)) {
+		if (!path_gather(c, s, of, found))
+			return false;
+	}
+	for (of = path_history_from(c, below, SERIES_END);
+	     of != NULL && has_prefix(of->path, below);
+	     of = path_history_from(c, of->path, of->series + 1)) {
 		if (!path_gather(c, s, of, found))
 			return false;
 	}

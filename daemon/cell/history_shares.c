@@ -11,6 +11,9 @@
  * Each crowd of one-off names (history_crowds.c) is a further share, and competes only with other
  * crowds. The paths that have left a principal's crowds are one more ordinary share.
  *
+ * The retained holds of a principal (history_series.c) are a share that competes only with those of
+ * other principals.
+ *
  * All of this is derived from the pages, and is not stored.
  */
 #include "cell/history.h"
@@ -26,7 +29,7 @@ struct history_share {
 	RB_ENTRY(history_share) by_name;
 	RB_ENTRY(history_share) by_size;
 	struct bytes principal; /* follows in the same memory */
-	bool has_long_holds;
+	bool has_long_holds, is_retained;
 	uint32_t crowd;
 	uint64_t size_bytes;
 	struct share_path_tree paths; /* by the age of their first pages */
@@ -34,6 +37,8 @@ struct history_share {
 
 static int compare_names(const struct history_share *a, const struct history_share *b)
 {
+	if (a->is_retained != b->is_retained)
+		return a->is_retained ? 1 : -1;
 	if (a->crowd != b->crowd)
 		return a->crowd < b->crowd ? -1 : 1;
 	if (a->has_long_holds != b->has_long_holds)
@@ -62,6 +67,8 @@ RB_GENERATE(share_path_tree, path_history, in_share, compare_ages)
 
 static struct share_size_tree *rivals_of(struct history *h, const struct history_share *s)
 {
+	if (s->is_retained)
+		return &h->retained_by_size;
 	return s->crowd >= CROWD_FIRST ? &h->crowds_by_size : &h->shares_by_size;
 }
 
@@ -76,6 +83,7 @@ static struct history_share *share_ensure(struct history *h, struct history_shar
 		memcpy(s + 1, key->principal.data, key->principal.size);
 	s->principal = (struct bytes){(const uint8_t *)(s + 1), key->principal.size};
 	s->has_long_holds = key->has_long_holds;
+	s->is_retained = key->is_retained;
 	s->crowd = key->crowd;
 	RB_INSERT(share_name_tree, &h->shares, s);
 	RB_INSERT(share_size_tree, rivals_of(h, s), s);
@@ -89,7 +97,9 @@ static void count_size(struct history *h, struct path_history *of, uint64_t size
 
 	RB_REMOVE(share_size_tree, rivals_of(h, s), s);
 	s->size_bytes += size_bytes - of->counted.size_bytes;
-	if (s->crowd >= CROWD_FIRST)
+	if (s->is_retained)
+		h->retained_size_bytes += size_bytes - of->counted.size_bytes;
+	else if (s->crowd >= CROWD_FIRST)
 		h->crowds_size_bytes += size_bytes - of->counted.size_bytes;
 	of->counted.size_bytes = size_bytes;
 	if (s->size_bytes > 0) {
@@ -128,6 +138,7 @@ void share_assign(struct history *h, struct path_history *of, const struct past_
 			    last->command.size + last->owner.size;
 	struct history_share key = {.principal = last->principal,
 				    .crowd = TAILQ_LAST(&of->pages, page_list)->page.crowd,
+				    .is_retained = of->series != SERIES_RECENT,
 				    .has_long_holds = size > USUAL_HOLD_MAX_BYTES};
 
 	if (of->counted.share == NULL || compare_names(of->counted.share, &key) != 0) {

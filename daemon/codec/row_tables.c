@@ -200,6 +200,7 @@ static const struct field page_rows[] = {
 	BYTES(PageRow, holds, history_page, holds, HISTORY_PAGE_MAX_BYTES),
 	U64(PageRow, acl_hash, history_page, acl_hash),
 	U32(PageRow, crowd, history_page, crowd),
+	U32(PageRow, series, history_page, series),
 };
 
 const struct fields codec_rows[ROW_PAGE + 1] = {

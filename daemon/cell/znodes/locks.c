@@ -9,24 +9,6 @@
 #include "cell/znodes/znodes.h"
 #include "cell/locks.h"
 
-#include <string.h>
-
-#define LATCH_NAME "latch-"
-#define SEQUENCE_DIGITS 10
-
-bool cell_waiter_is_passive(const struct cell *c, const struct lock *l, const struct lock_waiter *w)
-{
-	const size_t name_bytes = sizeof(LATCH_NAME) - 1, end_bytes = name_bytes + SEQUENCE_DIGITS;
-	const struct node *n;
-
-	if (w->probe || c->guest_count == 0)
-		return w->probe;
-	n = cell_node(c, w->handle.n);
-	return n != NULL && n->znode != NULL && n->ephemeral && n->parent == l->instance &&
-	       n->path.size > end_bytes &&
-	       memcmp(n->path.data + n->path.size - end_bytes, LATCH_NAME, name_bytes) == 0;
-}
-
 const struct node *cell_lock_joined(const struct cell *c, const struct entry *e)
 {
 	const struct node_entry *root = change_joins_lock(e) ? znode_root_find(c, e->change.root)

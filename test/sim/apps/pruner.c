@@ -2,19 +2,33 @@
 
 #include "wire/codec.h"
 
-void sim_prune(struct world *w)
+static void ask_master(struct world *w, uint64_t question, const struct request *r)
 {
-	const struct request r = {.kind = MESSAGE_PRUNE, .prune.path = bytes_of_text("/ls/sim")};
 	const struct host *master = sim_serving(w);
 	struct buffer bytes;
 
 	if (master == NULL)
 		return;
 	buffer_init(&bytes, WIRE_MESSAGE_MAX_BYTES);
-	CHECK(wire_encode_request(&r, &bytes) == ERROR_OK);
+	CHECK(wire_encode_request(r, &bytes) == ERROR_OK);
 	/* No app has the life 0, so nobody gets the answer. */
-	sim_ask(w, 0, 0, QUESTION_OF_PRUNER, master->index, &bytes);
+	sim_ask(w, 0, 0, question, master->index, &bytes);
 	buffer_release(&bytes);
+}
+
+void sim_prune(struct world *w)
+{
+	const struct request r = {.kind = MESSAGE_PRUNE, .prune.path = bytes_of_text("/ls/sim")};
+
+	ask_master(w, QUESTION_OF_PRUNER, &r);
+}
+
+void sim_shorten_history(struct world *w)
+{
+	const struct request r = {.kind = MESSAGE_SET_HISTORY_LIMITS,
+				  .set_history_limits = {.has_holds = true, .limits.holds = 4}};
+
+	ask_master(w, QUESTION_OF_HISTORY_LIMITS, &r);
 }
 
 static bool has_open(const struct sim_app *a, uint64_t instance)

@@ -62,7 +62,12 @@ struct model_gone {
 struct model {
 	struct model_lock locks[SIM_LOCKS];
 	struct model_counter counters[SIM_COUNTERS];
-	uint64_t revision;          /* of the entry before */
+	uint64_t revision; /* of the entry before */
+	/* The latest abnormal and the latest normal hold of each lock, as the history had them. */
+	struct model_latest {
+		uint64_t number;
+		int64_t ended_unix_ms;
+	} latest[SIM_LOCKS][2];
 	struct model_grant *grants; /* owned */
 	struct model_gone *gone;    /* owned; nodes that were deleted */
 };

@@ -1,6 +1,7 @@
 /*
  * The rule for the history of locks: it has each hold that an entry ends, once, with its true end,
- * and no other hold. No hold begins on a node that the same entry deletes.
+ * and no other hold. It keeps the latest failure and the latest normal hold of each lock until they
+ * are too old. No hold begins on a node that the same entry deletes.
  */
 #include "checks/checker_model.h"
 
@@ -90,6 +91,34 @@ static void holds_check(struct world *w, const struct model *m, const struct cel
 	}
 }
 
+static void retention_check(struct world *w, struct model_latest latest[2], const struct cell *c,
+			    struct bytes path)
+{
+	const int64_t old_unix_ms = cell_meta(c)->wall_unix_ms - cell_history_limits(c).age_ms;
+	const struct history_query q = {.path = path,
+					.before = UINT64_MAX,
+					.ended_before = {UINT64_MAX},
+					.since_unix_ms = INT64_MIN,
+					.until_unix_ms = INT64_MAX};
+	struct past_hold holds[LOOKED_AT];
+	struct model_latest found[2] = {0};
+
+	/* Only the shortened history of a scenario discards holds, and it fits into `holds`. */
+	if (cell_history_limits(c).holds + HISTORY_PAGE_HOLDS_MAX > LOOKED_AT)
+		return;
+	for (uint32_t i = cell_history_find(c, &q, LOOKED_AT, holds); i-- > 0;)
+		found[hold_end_is_normal(holds[i].end)] =
+			(struct model_latest){holds[i].number, holds[i].ended_unix_ms};
+	for (int is_normal = 0; is_normal < 2; is_normal++) {
+		if (found[is_normal].number < latest[is_normal].number &&
+		    latest[is_normal].ended_unix_ms >= old_unix_ms)
+			sim_fail(w, "the history of %.*s has lost its latest %s hold",
+				 (int)path.size, (const char *)path.data,
+				 is_normal ? "normal" : "abnormal");
+		latest[is_normal] = found[is_normal];
+	}
+}
+
 static void grants_check(struct world *w, const struct cell *c, const struct outcome *o)
 {
 	for (uint32_t i = 0; i < o->effect_count; i++) {
@@ -115,6 +144,7 @@ void model_past_check(struct world *w, struct model *m, const struct cell *c, co
 		const uint8_t path[] = {'/', 'l', (uint8_t)('0' + i)};
 
 		holds_check(w, m, c, e, o, (struct bytes){path, sizeof(path)});
+		retention_check(w, m->latest[i], c, (struct bytes){path, sizeof(path)});
 	}
 	if (cell_meta(c)->format >= CELL_FORMAT_NO_LAST_GRANT)
 		grants_check(w, c, o);

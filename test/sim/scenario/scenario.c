@@ -143,6 +143,10 @@ static bool command(struct sim_scenario *s, struct words *t)
 		sim_prune(s->world);
 		return true;
 	}
+	if (words_next_is(t, "short-history")) {
+		sim_shorten_history(s->world);
+		return true;
+	}
 	if (words_next_is(t, "evict")) {
 		if (!words_app(s, t, &a) || !a->alive)
 			return false;

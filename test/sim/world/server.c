@@ -47,7 +47,7 @@ struct sim_server {
 static bool is_operators(uint64_t question)
 {
 	return question == QUESTION_OF_OPERATOR || question == QUESTION_OF_EVICTION ||
-	       question == QUESTION_OF_PRUNER;
+	       question == QUESTION_OF_PRUNER || question == QUESTION_OF_HISTORY_LIMITS;
 }
 
 /* ---- out ------------------------------------------------------------------------------------ */
@@ -256,6 +256,8 @@ void sim_server_packet(struct host *h, const struct sim_packet *p)
 		e = wire_decode_request(MESSAGE_END_SESSION_OF, b, &arena, &r, &trouble);
 	else if (p->question == QUESTION_OF_PRUNER)
 		e = wire_decode_request(MESSAGE_PRUNE, b, &arena, &r, &trouble);
+	else if (p->question == QUESTION_OF_HISTORY_LIMITS)
+		e = wire_decode_request(MESSAGE_SET_HISTORY_LIMITS, b, &arena, &r, &trouble);
 	else if (p->question == QUESTION_OF_REAPER)
 		e = wire_decode_request(MESSAGE_REPORT_DEATH, b, &arena, &r, &trouble);
 	else if (p->question != 0)

@@ -225,6 +225,166 @@ static void a_busy_lock_loses_only_its_own_holds(void **state)
 	}
 }
 
+/* Ends a hold of 5 ms, with a revocation if it `fails`. Returns when it has ended. */
+static int64_t hold_next(struct fixture *f, struct session_id s, uint64_t lock, bool fails)
+{
+	const int64_t unix_ms = cell_meta(f->cell)->wall_unix_ms + 5;
+	struct entry e = acquire_entry(s, lock, 1, LOCK_EXCLUSIVE);
+	struct result got;
+
+	e.wall_unix_ms = unix_ms;
+	e.acquire.lock_delay_ns = 0;
+	got = apply(f, &e);
+	assert_int_not_equal(got.grant.revision.n, 0);
+	at_time(f, unix_ms + 5);
+	if (fails)
+		apply(f, &(struct entry){.kind = ENTRY_REVOKE, .revoke = {lock, got.grant}});
+	else
+		release(f, s, lock, 1);
+	return unix_ms + 5;
+}
+
+static uint32_t count_abnormal(uint32_t count)
+{
+	uint32_t abnormal = 0;
+
+	for (uint32_t i = 0; i < count; i++)
+		abnormal += !hold_end_is_normal(found[i].end);
+	return abnormal;
+}
+
+/* Checks the history of /l against all `count` holds that it has had, the oldest first. */
+static void assert_retention(struct fixture *f, uint32_t limit, const int64_t *ends,
+			     const bool *fails, uint32_t count)
+{
+	const uint32_t kept = find(f, "/l"), page = limit < 32 ? 0 : limit / 16 - 1;
+	const uint32_t reserved[2] = {limit / 4, (limit + 1) / 2};
+	uint32_t at = 0, newer[2] = {0};
+
+	assert_in_range(kept, count < limit ? count : limit, limit + HISTORY_PAGE_HOLDS_MAX - 1);
+	for (uint32_t i = count; i-- > 0; newer[fails[i]]++) {
+		if (at < kept && found[at].ended_unix_ms == ends[i]) {
+			assert_int_equal(!hold_end_is_normal(found[at++].end), fails[i]);
+			continue;
+		}
+		assert_true(ends[i] <= complete_after(f, "/l"));
+		assert_true(newer[fails[i]] + page >= reserved[fails[i]]);
+	}
+	assert_int_equal(at, kept);
+}
+
+/* Phases with no, few, many and only failures follow each other. A replica restarts in each. */
+static void each_kind_of_hold_keeps_its_part(void **state)
+{
+	static const uint32_t limits[] = {1, 3, 10, 100};
+	static const uint32_t percents[] = {100, 0, 2, 50, 0, 100, 97, 0};
+	static int64_t ends[8 * 160];
+	static bool fails[8 * 160];
+	uint64_t random = 1;
+
+	for (size_t l = 0; l < sizeof(limits) / sizeof(limits[0]); l++) {
+		struct fixture *f, copy = {0};
+		struct session_id s;
+		uint64_t lock;
+
+		fixture_teardown(state);
+		setup(state);
+		f = *state;
+		s = make_session(f);
+		lock = make_file(f, "/l");
+		set_limits(f, (struct history_limits){.holds = limits[l]});
+		for (uint32_t i = 0; i < 8 * 160; i++) {
+			if (i % 160 == 0) {
+				cell_free(copy.cell);
+				copy.cell = reload(f->cell);
+			}
+			random = random * UINT64_C(6364136223846793005) + 1;
+			fails[i] = (random >> 33) % 100 < percents[i / 160];
+			ends[i] = hold_next(f, s, lock, fails[i]);
+			hold_next(&copy, s, lock, fails[i]);
+			assert_true(digest_equal(cell_digest(copy.cell), cell_digest(f->cell)));
+			assert_retention(f, limits[l], ends, fails, i + 1);
+		}
+		cell_free(copy.cell);
+	}
+}
+
+/* Returns how many failures remain of one that 200 normal holds have followed. */
+static uint32_t fail_and_go_on(struct fixture *f)
+{
+	const struct session_id s = make_session(f);
+	const uint64_t lock = make_file(f, "/l");
+
+	set_limits(f, (struct history_limits){.holds = 100});
+	for (int i = 0; i <= 200; i++)
+		hold_next(f, s, lock, i == 0);
+	return count_abnormal(find(f, "/l"));
+}
+
+static void a_cell_of_format_9_retains_nothing(void **state)
+{
+	cell_raise_format(((struct fixture *)*state)->cell, CELL_FORMAT_SERIES - 1);
+	assert_int_equal(fail_and_go_on(*state), 0);
+}
+
+static void age_erases_retained_holds(void **state)
+{
+	struct fixture *f = *state;
+	uint32_t count;
+
+	assert_int_equal(fail_and_go_on(f), 1);
+	count = find(f, "/l");
+	at_time(f, found[count - 1].ended_unix_ms + HISTORY_AGE_DEFAULT_MS + 1);
+	assert_int_equal(find(f, "/l"), count - 1);
+	assert_int_equal(count_abnormal(count - 1), 0);
+}
+
+static void disabling_erases_retained_holds(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(fail_and_go_on(f), 1);
+	set_limits(f, (struct history_limits){.holds = 0});
+	assert_int_equal(cell_history_totals(f->cell).size_bytes, 0);
+}
+
+/* Ends one hold on each of 300 new paths, which exceed the least size three times. */
+static void use_keys(struct fixture *f, const char *principal, bool fails)
+{
+	const struct entry create = {.kind = ENTRY_SESSION_CREATE,
+				     .session_create.principal = bytes_of_text(principal)};
+	const struct session_id s = apply(f, &create).session;
+
+	for (int i = 0; i < 300; i++) {
+		char path[32];
+
+		snprintf(path, sizeof(path), "/%llu",
+			 (unsigned long long)cell_meta(f->cell)->revision.n);
+		hold_next(f, s, make_file(f, path), fails);
+		assert_true(cell_history_totals(f->cell).size_bytes <= HISTORY_SIZE_MIN_BYTES);
+	}
+}
+
+static void a_full_history_retains_failures(void **state)
+{
+	struct fixture *f = *state, copy;
+	const struct session_id s = make_session(f);
+	int64_t ended_unix_ms;
+
+	set_limits(f, (struct history_limits){.holds = 100, .size_bytes = HISTORY_SIZE_MIN_BYTES});
+	hold_next(f, s, make_file(f, "/nightly"), false);
+	use_keys(f, "alice", false);
+	ended_unix_ms = hold_next(f, s, make_file(f, "/1"), true);
+	use_keys(f, "alice", false);
+	assert_true(find(f, "/1") == 1 && complete_after(f, "/1") >= ended_unix_ms);
+	copy = (struct fixture){.cell = reload(f->cell)};
+	use_keys(f, "mallory", true);
+	use_keys(&copy, "mallory", true);
+	assert_true(digest_equal(cell_digest(copy.cell), cell_digest(f->cell)));
+	cell_free(copy.cell);
+	assert_true(find(f, "/1") == 1 && find(f, "/nightly") == 1);
+}
+
 static void the_size_is_never_exceeded(void **state)
 {
 	static const uint8_t text[CELL_TEXT_MAX_BYTES];
@@ -549,6 +709,12 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_multi_that_deletes_makes_no_waiter_a_holder,
 						fixture_setup, fixture_teardown),
 		CASE(a_busy_lock_loses_only_its_own_holds),
+		CASE(each_kind_of_hold_keeps_its_part),
+		cmocka_unit_test_setup_teardown(a_cell_of_format_9_retains_nothing, fixture_setup,
+						fixture_teardown),
+		CASE(age_erases_retained_holds),
+		CASE(disabling_erases_retained_holds),
+		CASE(a_full_history_retains_failures),
 		CASE(the_size_is_never_exceeded),
 		CASE(a_flood_evicts_its_own_holds),
 		cmocka_unit_test_setup_teardown(a_cell_of_format_5_evicts_by_age, fixture_setup,
