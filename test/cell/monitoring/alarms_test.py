@@ -5,26 +5,19 @@ A real Prometheus reads the replicas, with the rules of deploy/monitoring; they 
 With CHUBBY_SHOTS=DIR Chromium leaves pictures of the page there.
 """
 import contextlib
-import json
 import os
-import re
-import shutil
-import subprocess
 import tempfile
-import urllib.parse
 
 from lib import cell as cells
 from lib.cases import case
-from lib.cell import TOP
 from lib import cases, clock_shim
 from lib import doctor
 from lib import names_world
 from lib import browser
+from lib.prometheus import Prometheus
 
 DISK_MB = 1200
 STEERED_PPM = 50000
-# They look at minutes, in which this test does all kinds of things.
-NO_MATTER = {"ChubbyMasterChanges", "ChubbySlowDisk", "ChubbyLocksLost", "ChubbyBusyMachine"}
 
 
 @cases.share
@@ -32,64 +25,6 @@ def world():
     """A disk that fills up is a mount of its own."""
     cases.needs("prometheus")
     return names_world.world()
-
-
-class Prometheus:
-    """With the project's rules and a scrape each second."""
-
-    def __init__(self, c):
-        self.data = tempfile.mkdtemp(prefix="chubby-prometheus-")
-        self.port = c.base + 209
-        with open(os.path.join(TOP, "deploy", "monitoring", "alerts.yml"), encoding="utf-8") as f:
-            rules = re.sub(r"(?m)^ +for: .*\n", "", f.read())
-        with open(f"{self.data}/alerts.yml", "w", encoding="utf-8") as f:
-            f.write(rules)
-        targets = [f"127.0.0.1:{c.base + 200 + i}" for i in range(1, c.replicas + 1)]
-        with open(f"{self.data}/prometheus.yml", "w", encoding="utf-8") as f:
-            json.dump({"global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
-                       "rule_files": ["alerts.yml"], "scrape_configs": [{
-                           "job_name": "chubby",
-                           "static_configs": [{"targets": targets, "labels": {"cell": "local"}}],
-                       }]}, f)
-        self.process = subprocess.Popen(
-            ["prometheus", f"--config.file={self.data}/prometheus.yml",
-             f"--storage.tsdb.path={self.data}/data", f"--web.listen-address=127.0.0.1:{self.port}",
-             "--log.level=error"])
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.process.terminate()
-        self.process.wait(30)
-        shutil.rmtree(self.data, ignore_errors=True)
-
-    def alarms(self):
-        """Those that are raised now."""
-        try:
-            with cells.DIRECT.open(f"http://127.0.0.1:{self.port}/api/v1/alerts",
-                                   timeout=30) as answer:
-                found = json.load(answer)["data"]["alerts"]
-        except OSError:
-            return None
-        return {a["labels"]["alertname"] for a in found if a["state"] == "firing"} - NO_MATTER
-
-    def value(self, query):
-        url = f"http://127.0.0.1:{self.port}/api/v1/query?query={urllib.parse.quote(query)}"
-        with cells.DIRECT.open(url, timeout=30) as answer:
-            found = json.load(answer)["data"]["result"]
-        return float(found[0]["value"][1]) if found else None
-
-    def wait_for_value(self, query, wanted):
-        """Prometheus reads each replica at another moment, so an alarm of one replica does not show
-        that the figures of the others are new."""
-        cells.wait_for(f"{query} to be {wanted}", lambda: self.value(query) == wanted, 40, 0.5)
-
-    def wait_for(self, *wanted):
-        try:
-            cells.wait_for(f"the alarms {wanted}", lambda: self.alarms() == set(wanted), 40, 0.5)
-        except AssertionError as e:
-            raise type(e)(f"{e}; there are {self.alarms()}") from e
 
 
 def page(c, replica, what, told):
