@@ -1,4 +1,6 @@
 /* chubby deadlocks and chubby locks --graph: ask the master who waits for whom. */
+#include <poll.h>
+
 #include "base/check.h"
 #include "inspect.h"
 #include "waits.h"
@@ -51,18 +53,26 @@ static void waits_release(struct waits *w)
 	free(w->locks);
 }
 
-/* Finds the waits and their circles. Pages are no snapshot, so a circle needs a second listing. */
+static void cycles_find(struct wait_graph *g)
+{
+	wait_graph_find_cycles(g);
+	wait_graph_find_own_cycles(g);
+}
+
+/* Finds the waits and their cycles. Pages are no snapshot, so a cycle needs a second listing. That
+ * listing is late enough to show whether the cycle persists. */
 static int waits_find(const struct cli *c, struct chubby_operator *o, struct waits *w)
 {
 	int status = waits_list(c, o, w);
 	struct waits second;
 
-	wait_graph_find_cycles(&w->graph);
-	if (status != 0 || w->graph.cycle_count == 0)
+	cycles_find(&w->graph);
+	if (status != 0 || w->graph.cycle_count + w->graph.own_cycle_count == 0)
 		return status;
+	(void)poll(NULL, 0, (int)wait_graph_persist_in_ms(&w->graph, w->now_unix_ms));
 	status = waits_list(c, o, &second);
 	wait_graph_confirm(&second.graph, &w->graph);
-	wait_graph_find_cycles(&second.graph);
+	cycles_find(&second.graph);
 	waits_release(w);
 	*w = second;
 	return status;
@@ -86,8 +96,8 @@ static int with_waits(const struct cli *c, int (*show)(const struct cli *c, cons
 
 static json_t *json_of_waits(const struct waits *w)
 {
-	return json_pack("{s:I, s:o}", "now_unix_ms", (json_int_t)w->now_unix_ms, "deadlocks",
-			 json_of_circles(w));
+	return json_pack("{s:I, s:o, s:o}", "now_unix_ms", (json_int_t)w->now_unix_ms, "deadlocks",
+			 json_of_circles(w), "possible_deadlocks", json_of_own_cycles(w));
 }
 
 static int deadlocks_show(const struct cli *c, const struct waits *w)
@@ -100,6 +110,8 @@ static int deadlocks_show(const struct cli *c, const struct waits *w)
 		printf("no deadlock\n");
 	else
 		print_circles(w);
+	if (!c->json)
+		print_own_cycles(w);
 	return w->graph.cycle_count > 0 ? EXIT_DEADLOCK : status;
 }
 
@@ -145,7 +157,9 @@ const struct command command_deadlocks = {
 	.synopsis = "",
 	.summary = "find sessions that are deadlocked",
 	.details = "Shows the hosts, processes and locks in each cycle, and how to break it.\n"
-		   "The exit status is 1 if there is a deadlock, and 0 if there is none. Use\n"
-		   "`chubby locks --graph` to see all waiting sessions.\n",
+		   "A cycle must last for 1.5 seconds, so the command may wait that long.\n"
+		   "Possible deadlocks among the threads of one process are listed separately.\n"
+		   "The exit status is 1 if there is a deadlock between sessions, and 0 if\n"
+		   "there is none. Use `chubby locks --graph` to see all waiting sessions.\n",
 	.run = deadlocks_main,
 };

@@ -96,7 +96,7 @@ void line_add_mode(const struct wire_lock_party *p, bool waits, int64_t now_unix
 void line_add_time_left(const struct wire_lock_party *p); /* ", claim with 29m58s left" */
 void line_add_owner(const struct wire_lock_party *p);
 void line_add_delays(const struct wire_lock_status *l);
-/* Prints a line if the holder's renewal is overdue. */
+/* Prints a line if the party's renewal is overdue. */
 void print_overdue(const struct wire_lock_party *p, size_t indent);
 /* Says that the cell is too old to report `what`. */
 void say_upgrade_shows(const char *what);

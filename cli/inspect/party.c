@@ -45,8 +45,7 @@ json_t *json_of_party(const struct wire_lock_party *p, int64_t now_unix_ms, bool
 		json_object_set_new(j, "token", json_integer((json_int_t)p->fencing_token));
 	else
 		wait_describe(p, j);
-	if (holds)
-		health_describe(p, j);
+	health_describe(p, j);
 	return j;
 }
 
@@ -102,9 +101,11 @@ void print_overdue(const struct wire_lock_party *p, size_t indent)
 	line_add_age(p->overdue_ns / NS_PER_MS);
 	line_add("; unless it renews, its session expires in ");
 	line_add_age(p->expires_in_ns / NS_PER_MS);
-	line_add(", and %s in ",
-		 p->mode == WIRE_LOCK_SHARED ? "it stops blocking the lock" : "the lock passes on");
-	line_add_age((p->expires_in_ns + p->lock_delay_ns) / NS_PER_MS);
+	if (p->fencing_token != 0) {
+		line_add(", and %s in ", p->mode == WIRE_LOCK_SHARED ? "it stops blocking the lock"
+								     : "the lock passes on");
+		line_add_age((p->expires_in_ns + p->lock_delay_ns) / NS_PER_MS);
+	}
 	line_end(indent);
 }
 
@@ -126,8 +127,7 @@ void print_party(const char *role, const struct wire_lock_party *p, int64_t now_
 	line_add(", session %" PRIu64, p->session.n);
 	line_add_owner(p);
 	line_end(PARTY_INDENT);
-	if (holds)
-		print_overdue(p, PARTY_INDENT);
+	print_overdue(p, PARTY_INDENT);
 }
 
 json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_ms)

@@ -25,8 +25,8 @@
 /* The waiters of semaphores and queues normally return to a new master within this time. */
 #define RETURN_MS 12000
 
-enum sort_key { BY_WAITERS, BY_WAIT, BY_HOLDS, BY_TIME, SORT_KEYS };
-static const char *const sort_names[SORT_KEYS] = {"waiters", "wait", "holds", "time"};
+enum sort_key { BY_WAITERS, BY_WAIT, BY_HOLDS, BY_TIME, BY_LONGEST, SORT_KEYS };
+static const char *const sort_names[SORT_KEYS] = {"waiters", "wait", "holds", "time", "longest"};
 
 static struct {
 	enum sort_key sort;
@@ -41,13 +41,13 @@ static int sort_take(const char *value)
 		if (strcmp(value, sort_names[options.sort]) == 0)
 			return 0;
 	}
-	say("top: --sort must be waiters, wait, holds or time");
+	say("top: --sort must be waiters, wait, holds, time or longest");
 	return EXIT_USAGE;
 }
 
 static const struct option_row option_rows[] = {
 	OPTION(TYPE_OTHER, "sort", "KEY", .take = sort_take,
-	       .help = "waiters (default), wait, holds or time"),
+	       .help = "waiters (default), wait, holds, time or longest"),
 	OPTION_MOMENT(options.since, "since", "count holds since WHEN (default: the last 5m)"),
 	OPTION_NUMBER(options.limit, "limit", 0, UINT32_MAX,
 		      "show N rows, 0 for all (default: 20, or one screen)"),
@@ -55,10 +55,16 @@ static const struct option_row option_rows[] = {
 	{0},
 };
 
+struct row {
+	struct wire_lock_summary sum; /* owns its path and its key */
+	uint32_t key_waiters;         /* of the key that ranks highest in a directory */
+	int64_t key_wait_ms;
+};
+
 struct ranking {
 	const char *path;
 	bool is_restricted;
-	struct wire_lock_summary *rows; /* owned, with their paths */
+	struct row *rows; /* owned */
 	size_t count, capacity;
 	int64_t since_unix_ms, now_unix_ms, complete_after_unix_ms, master_since_unix_ms;
 };
@@ -67,54 +73,110 @@ struct ranking {
 
 static int by_path(const void *left, const void *right)
 {
-	const struct wire_lock_summary *a = left, *b = right;
+	const struct wire_lock_summary *a = &((const struct row *)left)->sum;
+	const struct wire_lock_summary *b = &((const struct row *)right)->sum;
 	const int order = bytes_compare(a->path, b->path);
 
 	return order != 0 ? order : (int)a->kind - (int)b->kind;
 }
 
-static int by_rank(const void *left, const void *right)
+/* Standbys and idle workers are not a sign of contention, and neither is a leader's long hold. */
+static int64_t rank_of(const struct row *row, enum sort_key key)
 {
-	const struct wire_lock_summary *a = left, *b = right;
-	/* The waiters of a queue are idle workers, and are not a sign of contention. */
-	const int64_t of_a = a->kind != WIRE_KIND_QUEUE, of_b = b->kind != WIRE_KIND_QUEUE;
-	const int64_t x[SORT_KEYS] = {of_a * a->waiters, of_a * a->longest_wait_ms,
-				      (int64_t)a->holds, a->held_ms};
-	const int64_t y[SORT_KEYS] = {of_b * b->waiters, of_b * b->longest_wait_ms,
-				      (int64_t)b->holds, b->held_ms};
-	size_t key = options.sort;
+	const struct wire_lock_summary *r = &row->sum;
 
-	for (size_t next = 0; next < SORT_KEYS && x[key] == y[key]; next++)
-		key = next;
-	return x[key] == y[key] ? by_path(a, b) : x[key] > y[key] ? -1 : 1;
+	if (key == BY_WAITERS)
+		return r->waiters - r->standbys;
+	if (key == BY_WAIT)
+		return r->longest_blocked_ms;
+	if (key == BY_HOLDS)
+		return r->election && options.sort != BY_HOLDS ? 0 : (int64_t)r->holds;
+	if (key == BY_TIME)
+		return r->election ? 0 : r->held_ms;
+	return r->election || r->kind == WIRE_KIND_SHARDS ? 0 : r->longest_hold_ms;
 }
 
-static void row_release(struct wire_lock_summary *row)
+static int by_rank(const void *a, const void *b)
 {
-	free((void *)(uintptr_t)row->path.data);
+	enum sort_key key = options.sort;
+
+	for (enum sort_key next = 0; next < SORT_KEYS && rank_of(a, key) == rank_of(b, key); next++)
+		key = next;
+	return rank_of(a, key) == rank_of(b, key)  ? by_path(a, b)
+	       : rank_of(a, key) > rank_of(b, key) ? -1
+						   : 1;
+}
+
+static void row_release(struct row *row)
+{
+	free((void *)(uintptr_t)row->sum.path.data);
+	free((void *)(uintptr_t)row->sum.key.data);
+}
+
+static bool has_hotter_key(const struct row *a, const struct row *b)
+{
+	if (a->key_waiters == b->key_waiters ||
+	    (options.sort == BY_WAIT && a->key_wait_ms != b->key_wait_ms))
+		return a->key_wait_ms > b->key_wait_ms;
+	return a->key_waiters > b->key_waiters;
+}
+
+static void row_add(struct row *to, struct row *row)
+{
+	struct wire_lock_summary *sum = &to->sum, *r = &row->sum;
+
+	sum->locks += r->locks;
+	sum->holders += r->holders;
+	sum->waiters += r->waiters;
+	sum->standbys += r->standbys;
+	sum->holds += r->holds;
+	sum->held_ms += r->held_ms;
+	sum->election |= r->election;
+	sum->longest_wait_ms = time_later(sum->longest_wait_ms, r->longest_wait_ms);
+	sum->longest_blocked_ms = time_later(sum->longest_blocked_ms, r->longest_blocked_ms);
+	sum->longest_hold_ms = time_later(sum->longest_hold_ms, r->longest_hold_ms);
+	if (has_hotter_key(row, to)) {
+		const struct bytes former = sum->key;
+
+		sum->key = r->key;
+		r->key = former;
+		to->key_waiters = row->key_waiters;
+		to->key_wait_ms = row->key_wait_ms;
+	}
+	row_release(row);
 }
 
 /* Adds up the rows of each lock or group. */
 static void rows_merge(struct ranking *k)
 {
-	struct wire_lock_summary *sum = k->rows;
+	struct row *sum = k->rows;
 
 	qsort(k->rows, k->count, sizeof(*k->rows), by_path);
-	for (struct wire_lock_summary *row = sum + 1; row < k->rows + k->count; row++) {
-		if (by_path(sum, row) != 0) {
+	for (struct row *row = sum + 1; row < k->rows + k->count; row++) {
+		if (by_path(sum, row) != 0)
 			*++sum = *row;
-			continue;
-		}
-		sum->locks += row->locks;
-		sum->holders += row->holders;
-		sum->waiters += row->waiters;
-		sum->holds += row->holds;
-		sum->held_ms += row->held_ms;
-		sum->longest_wait_ms = time_later(sum->longest_wait_ms, row->longest_wait_ms);
-		sum->longest_hold_ms = time_later(sum->longest_hold_ms, row->longest_hold_ms);
-		row_release(row);
+		else
+			row_add(sum, row);
 	}
 	k->count = (size_t)(sum - k->rows) + 1;
+}
+
+static struct row row_copy(const struct wire_lock_summary *r)
+{
+	struct row row = {.sum = *r};
+
+	row.sum.path.data = (const uint8_t *)bytes_to_text(r->path);
+	row.sum.key.data = r->key.size > 0 ? (const uint8_t *)bytes_to_text(r->key) : NULL;
+	if (r->key.size > 0) {
+		row.key_waiters = r->waiters;
+		row.key_wait_ms = r->longest_wait_ms;
+	}
+	/* A master of 0.7.0 does not report standbys. */
+	if (r->kind == WIRE_KIND_QUEUE)
+		row.sum.standbys = r->waiters;
+	else if (r->standbys == 0)
+		row.sum.longest_blocked_ms = r->longest_wait_ms;
+	return row;
 }
 
 static int page_take(struct ranking *k, const struct reply *page)
@@ -132,14 +194,11 @@ static int page_take(struct ranking *k, const struct reply *page)
 	k->complete_after_unix_ms = time_later(k->complete_after_unix_ms,
 					       page->list_locks.complete_after_unix_ms);
 	for (uint32_t i = 0; i < page->list_locks.summary_count; i++) {
-		struct wire_lock_summary row = page->list_locks.summaries[i];
-
 		if (k->count == k->capacity) {
 			k->capacity = 2 * k->capacity + 64;
 			k->rows = mem_realloc_array(k->rows, k->capacity, sizeof(*k->rows));
 		}
-		row.path.data = (const uint8_t *)bytes_to_text(row.path);
-		k->rows[k->count++] = row;
+		k->rows[k->count++] = row_copy(&page->list_locks.summaries[i]);
 	}
 	return 0;
 }
@@ -190,6 +249,23 @@ static bool has_all_waiters(const struct ranking *k)
 	return k->now_unix_ms - k->master_since_unix_ms >= RETURN_MS;
 }
 
+static json_t *json_of_row(const struct row *row)
+{
+	const struct wire_lock_summary *r = &row->sum;
+	json_t *key = r->key.size == 0 ? json_null()
+				       : json_pack("{s:o, s:I, s:I}", "path", json_of_bytes(r->key),
+						   "waiters", (json_int_t)row->key_waiters,
+						   "longest_wait_ms", (json_int_t)row->key_wait_ms);
+
+	return json_pack("{s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:o}", "path",
+			 json_of_bytes(r->path), "kind", kind_name(r->kind), "locks",
+			 (json_int_t)r->locks, "holders", (json_int_t)r->holders, "waiters",
+			 (json_int_t)r->waiters, "longest_wait_ms", (json_int_t)r->longest_wait_ms,
+			 "holds", (json_int_t)r->holds, "held_ms", (json_int_t)r->held_ms,
+			 "longest_hold_ms", (json_int_t)r->longest_hold_ms, "standbys",
+			 (json_int_t)r->standbys, "election", r->election, "hot_key", key);
+}
+
 static int ranking_print_json(const struct ranking *k, size_t shown)
 {
 	struct json_list list = {.name = "locks"};
@@ -203,18 +279,8 @@ static int ranking_print_json(const struct ranking *k, size_t shown)
 					 has_all_holds(k) && !k->is_restricted, "waiters_complete",
 					 has_all_waiters(k), "restricted", k->is_restricted,
 					 "total", (json_int_t)k->count));
-	for (size_t i = 0; i < shown; i++) {
-		const struct wire_lock_summary *r = &k->rows[i];
-
-		json_list_add(&list,
-			      json_pack("{s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "path",
-					json_of_bytes(r->path), "kind", kind_name(r->kind), "locks",
-					(json_int_t)r->locks, "holders", (json_int_t)r->holders,
-					"waiters", (json_int_t)r->waiters, "longest_wait_ms",
-					(json_int_t)r->longest_wait_ms, "holds",
-					(json_int_t)r->holds, "held_ms", (json_int_t)r->held_ms,
-					"longest_hold_ms", (json_int_t)r->longest_hold_ms));
-	}
+	for (size_t i = 0; i < shown; i++)
+		json_list_add(&list, json_of_row(&k->rows[i]));
 	return json_list_end(&list);
 }
 
@@ -227,16 +293,24 @@ static void duration_write(int64_t ms, char text[MOMENT_TEXT_BYTES])
 }
 
 /* A long path moves to the next line of a terminal, so that it can still be copied. */
-static void row_print(const struct wire_lock_summary *r)
+static void row_print(const struct row *row)
 {
+	const struct wire_lock_summary *r = &row->sum;
 	char wait[MOMENT_TEXT_BYTES] = "-", held[MOMENT_TEXT_BYTES];
 
 	if (r->waiters > 0)
 		duration_write(r->longest_wait_ms, wait);
 	duration_write(r->held_ms, held);
 	line_add("%7" PRIu32 " %6s %7" PRIu32 " %6" PRIu64 " %7s %-9s ", r->waiters, wait,
-		 r->holders, r->holds, held, kind_name(r->kind));
+		 r->holders, r->holds, held, r->election ? "election" : kind_name(r->kind));
 	line_add_path(r->path);
+	line_end(PATH_COLUMN);
+	if (r->key.size == 0)
+		return;
+	duration_write(row->key_wait_ms, wait);
+	line_add("%7" PRIu32 " %6s %7s %6s %7s %-9s ", row->key_waiters, wait, "-", "-", "-",
+		 "hot-key");
+	line_add_path(r->key);
 	line_end(PATH_COLUMN);
 }
 
@@ -270,6 +344,13 @@ static int ranking_print(const struct ranking *k, size_t shown)
 	return fflush(stdout) != 0 ? output_failed() : 0;
 }
 
+static size_t lines_of(struct bytes path)
+{
+	const size_t columns = text_columns(path);
+
+	return path.size == 0 ? 0 : PATH_COLUMN + columns <= WIDTH ? 1 : 2 + columns / WIDTH;
+}
+
 static size_t rows_shown(const struct ranking *k, bool refreshes)
 {
 	const uint64_t limit = options.limit == LIMIT_NOT_GIVEN ? LIMIT_DEFAULT : options.limit;
@@ -280,11 +361,8 @@ static size_t rows_shown(const struct ranking *k, bool refreshes)
 	    ioctl(STDOUT_FILENO, TIOCGWINSZ, &screen) != 0 || screen.ws_row == 0)
 		return limit == 0 || limit > k->count ? k->count : limit;
 	for (size_t lines = OTHER_LINES; count < k->count && (count == 0 || lines < screen.ws_row);
-	     count++) {
-		const size_t columns = text_columns(k->rows[count].path);
-
-		lines += PATH_COLUMN + columns <= WIDTH ? 1 : 2 + columns / WIDTH;
-	}
+	     count++)
+		lines += lines_of(k->rows[count].sum.path) + lines_of(k->rows[count].sum.key);
 	return count;
 }
 
@@ -350,7 +428,8 @@ const struct command command_top = {
 	.details = "WAITERS, WAIT (the longest wait) and HOLDERS describe the present. HOLDS\n"
 		   "and TIME are the number and total duration of the holds since --since.\n"
 		   "A semaphore, a queue, a shard group, and the ephemeral (per-key) locks\n"
-		   "of a directory each get one row.\n"
+		   "of a directory each get one row. A hot-key row names the directory's most\n"
+		   "contended key. Standbys, idle workers and leaders do not raise a rank.\n"
 		   "\n"
 		   "On a terminal, the list refreshes until you press Ctrl-C.\n"
 		   "\n"

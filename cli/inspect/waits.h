@@ -17,6 +17,8 @@ struct waits {
 
 void print_circles(const struct waits *w);
 json_t *json_of_circles(const struct waits *w);
+void print_own_cycles(const struct waits *w);
+json_t *json_of_own_cycles(const struct waits *w);
 void print_graph(const struct waits *w);
 void print_dot(const struct waits *w); /* waits_dot.c */
 

@@ -108,12 +108,13 @@ static json_t *json_of_link(const struct waits *w, const struct graph_cycle *c, 
 			 "behind", behind);
 }
 
-json_t *json_of_circles(const struct waits *w)
+static json_t *json_of_cycles(const struct waits *w, const struct graph_cycle *cycles,
+			      uint32_t count)
 {
 	json_t *all = json_array();
 
-	for (uint32_t i = 0; i < w->graph.cycle_count; i++) {
-		const struct graph_cycle *c = &w->graph.cycles[i];
+	for (uint32_t i = 0; i < count; i++) {
+		const struct graph_cycle *c = &cycles[i];
 		const int64_t age_ms = w->now_unix_ms - c->since_unix_ms;
 		json_t *links = json_array();
 
@@ -125,6 +126,42 @@ json_t *json_of_circles(const struct waits *w)
 						     "sessions", links));
 	}
 	return all;
+}
+
+json_t *json_of_circles(const struct waits *w)
+{
+	return json_of_cycles(w, w->graph.cycles, w->graph.cycle_count);
+}
+
+/* ---- cycles within one session -------------------------------------------------------------- */
+
+void print_own_cycles(const struct waits *w)
+{
+	for (uint32_t i = 0; i < w->graph.own_cycle_count; i++) {
+		const struct graph_cycle *c = &w->graph.own_cycles[i];
+		char age[32];
+
+		age_format(w->now_unix_ms - c->since_unix_ms, age, sizeof(age));
+		printf("\nA possible deadlock within one session has lasted %s:\n", age);
+		print_session(w, &w->graph.sessions[c->links[0].session]);
+		for (uint32_t k = 0; k < c->length; k++) {
+			print_claim(w, &w->graph.parties[c->links[k].blocker]);
+			line_end(ROW_INDENT);
+			print_claim(w, &w->graph.parties[c->links[k].waiter]);
+			line_end(ROW_INDENT);
+		}
+	}
+	if (w->graph.own_cycle_count == 0)
+		return;
+	line_add(
+		"The cell cannot see threads, so long holds look the same. If the process is stuck, "
+		"examine its threads.");
+	line_end(0);
+}
+
+json_t *json_of_own_cycles(const struct waits *w)
+{
+	return json_of_cycles(w, w->graph.own_cycles, w->graph.own_cycle_count);
 }
 
 /* ---- the whole graph ------------------------------------------------------------------------ */

@@ -79,7 +79,7 @@ static const char run_text[] =
 	"  --log-format FORMAT    text, json, or auto, which detects the systemd journal (auto)\n"
 	"  --slow-ms N            log writes that take at least N milliseconds; 0 disables (500)\n"
 	"  --wait-alert-directories PATH,...\n"
-	"                         up to 16 directories in which long waits raise an alert\n"
+	"                         up to 16 directories in which long waits and holds raise alerts\n"
 	"  --core-files yes       allow core dumps, which may contain private keys (no)\n"
 	"  --insecure-plaintext-beyond-loopback yes\n"
 	"                         allow non-loopback addresses without TLS; anyone who can reach\n"

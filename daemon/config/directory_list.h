@@ -1,4 +1,4 @@
-/* Parses the setting wait-alert-directories: full paths, separated by commas. */
+/* Parses the setting wait-alert-directories: full paths, separated by commas or blanks. */
 #ifndef CHUBBY_CONFIG_DIRECTORY_LIST_H
 #define CHUBBY_CONFIG_DIRECTORY_LIST_H
 

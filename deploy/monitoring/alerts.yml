@@ -294,6 +294,17 @@ groups:
           action: "Run `chubby top` to find the lock, and `chubby who` to see its holder."
           runbook: docs/alerts.md#chubbylongwait
 
+      - alert: ChubbyLongHold
+        # This covers the same directories. Raise the threshold if your jobs run for longer. A
+        # resigning leader counts for a moment, so keep a `for`.
+        expr: max by (cell, directory) (chubby_directory_longest_hold_seconds) > 3600
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A client of cell {{ $labels.cell }} has been holding a lock in {{ $labels.directory }} for {{ $value | humanizeDuration }}."
+          action: "Run `chubby top --sort longest` to find the lock, and `chubby who` to see its holder."
+          runbook: docs/alerts.md#chubbylonghold
+
       - alert: ChubbyClientsLimited
         expr: sum by (cell) (increase(chubby_refusals_total{reason="RESOURCE_EXHAUSTED"}[10m])) > 10
         labels: {severity: ticket}

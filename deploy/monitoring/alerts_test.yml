@@ -323,6 +323,15 @@ tests:
       - expr: 'count by (alertname, directory) (ALERTS{alertstate="firing"})'
         eval_time: 8m
         exp_samples: [{labels: '{alertname="ChubbyLongWait",directory="/billing"}', value: 1}]
+  - name: a job hangs in one named directory, while the jobs of another end in time
+    interval: 30s
+    input_series:
+      - {series: 'chubby_directory_longest_hold_seconds{job="chubby",cell="c",instance="1",directory="/cron"}', values: '3500+30x200'}
+      - {series: 'chubby_directory_longest_hold_seconds{job="chubby",cell="c",instance="1",directory="/orders"}', values: '3000x14 86400x2 0x180'}
+    promql_expr_test:
+      - expr: 'count by (alertname, directory) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples: [{labels: '{alertname="ChubbyLongHold",directory="/cron"}', value: 1}]
   - name: clients wait outside the named directories, and an election is briefly without a leader
     interval: 30s
     input_series:

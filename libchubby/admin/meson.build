@@ -4,7 +4,7 @@ subdir('pki')
 # These rules are pure, so that the engine and the simulator can use them.
 admin_rules_lib = static_library('admin_rules',
   files(
-    'deadlocks/wait_cycles.c', 'deadlocks/wait_graph.c',
+    'deadlocks/own_cycles.c', 'deadlocks/wait_cycles.c', 'deadlocks/wait_graph.c',
     'replicas/cell_plan.c', 'replicas/quorum.c'),
   include_directories: lib_inc, implicit_include_directories: false)
 admin_rules_dep = declare_dependency(link_with: admin_rules_lib, dependencies: wire_dep)

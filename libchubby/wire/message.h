@@ -801,6 +801,10 @@ struct wire_lock_summary {
 	int64_t longest_wait_ms;
 	uint64_t holds;
 	int64_t held_ms, longest_hold_ms;
+	uint32_t standbys;
+	int64_t longest_blocked_ms;
+	bool election;
+	struct bytes key;
 };
 
 struct wire_lock_status {

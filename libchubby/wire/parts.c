@@ -300,6 +300,10 @@ static const struct field lock_summary_rows[] = {
 	U64(LockSummary, holds, wire_lock_summary, holds),
 	I64(LockSummary, held_ms, wire_lock_summary, held_ms),
 	I64(LockSummary, longest_hold_ms, wire_lock_summary, longest_hold_ms),
+	U32(LockSummary, standbys, wire_lock_summary, standbys),
+	I64(LockSummary, longest_blocked_ms, wire_lock_summary, longest_blocked_ms),
+	BOOL(LockSummary, election, wire_lock_summary, election),
+	TEXT(LockSummary, key, wire_lock_summary, key, WIRE_PATH_MAX_BYTES),
 };
 const struct fields wire_lock_summary = FIELDS(lock_summary_rows);
 

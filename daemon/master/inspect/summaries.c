@@ -18,12 +18,14 @@ struct summaries {
 	const struct history_page *page; /* the one that was last added to the last row */
 };
 
+/* A row names at most one awaited key, so that the client can choose the one that it shows. */
 static struct wire_lock_summary *row_for(struct search *s, struct bytes path,
 					 enum wire_lock_kind kind)
 {
 	struct summaries *all = s->query.context;
 
 	if (all->count == 0 || all->rows[all->count - 1].kind != kind ||
+	    all->rows[all->count - 1].key.size > 0 ||
 	    !bytes_equal(all->rows[all->count - 1].path, path)) {
 		CHECK(all->count < ROWS_MAX);
 		all->rows[all->count++] = (struct wire_lock_summary){.path = path, .kind = kind};
@@ -65,28 +67,42 @@ static void count_hold(const struct search *s, struct wire_lock_summary *row, in
 }
 
 static void count_waiters(const struct search *s, struct wire_lock_summary *row, uint32_t count,
-			  int64_t since_unix_ms)
+			  int64_t since_unix_ms, bool are_standbys)
 {
+	const int64_t waited_ms = s->in->at->wall_unix_ms - since_unix_ms;
+
 	row->waiters += count;
-	row->longest_wait_ms = time_later(row->longest_wait_ms,
-					  s->in->at->wall_unix_ms - since_unix_ms);
+	row->longest_wait_ms = time_later(row->longest_wait_ms, waited_ms);
+	if (are_standbys)
+		row->standbys += count;
+	else
+		row->longest_blocked_ms = time_later(row->longest_blocked_ms, waited_ms);
 }
 
 static void take_lock(struct hold_search *query, const struct node *n)
 {
 	struct search *s = (struct search *)query;
 	const struct lock *l = n->lock;
-	struct wire_lock_summary *row = row_of_lock(s,
-						    output_alias(s->master, n->path, n->instance),
-						    n->ephemeral);
+	const struct bytes path = output_alias(s->master, n->path, n->instance);
+	struct wire_lock_summary *row = row_of_lock(s, path, n->ephemeral);
+	uint32_t steps = 0;
+	const uint32_t standbys = cell_standby_count(s->master->cell, n, &steps);
 
-	query->work += l->holder_count / 8;
+	query->work += l->holder_count / 8 + steps;
+	row->election = row->kind == WIRE_KIND_LOCK && cell_lock_has_leader(s->master->cell, n);
 	row->locks++;
 	row->holders += l->holder_count;
 	for (uint32_t i = 0; i < l->holder_count; i++)
 		count_hold(s, row, l->holders[i].since_unix_ms, s->in->at->wall_unix_ms);
-	if (l->waiter_count > 0)
-		count_waiters(s, row, l->waiter_count, l->waiters[0].since_unix_ms);
+	if (standbys > 0)
+		count_waiters(s, row, standbys, l->waiters[0].since_unix_ms, true);
+	if (standbys < l->waiter_count)
+		count_waiters(s, row, l->waiter_count - standbys,
+			      l->waiters[standbys].since_unix_ms, false);
+	if (row->kind == WIRE_KIND_KEYS && l->waiter_count > 0) {
+		row->key = path;
+		query->work += path.size / 4;
+	}
 }
 
 static void take_hold(struct hold_search *query, const struct history_page *page,
@@ -119,7 +135,8 @@ static void take_line(struct search *s, const struct line *l)
 		      row_for(s, l->path,
 			      l->kind == LINE_OF_JOBS ? WIRE_KIND_QUEUE : WIRE_KIND_SEMAPHORE),
 		      (uint32_t)l->waiters.count,
-		      line_waiter_since_unix_ms(s->master, s->in->at, line_first(&l->waiters)));
+		      line_waiter_since_unix_ms(s->master, s->in->at, line_first(&l->waiters)),
+		      l->kind == LINE_OF_JOBS);
 }
 
 /* Counts with the bits reversed. In that order, no entry is skipped or repeated if the hash table
@@ -185,6 +202,8 @@ void summaries_reply(struct master *m, const struct inbound *in, struct bytes pa
 	for (uint32_t i = 0; i < all.count; i++) {
 		rows[i] = all.rows[i];
 		rows[i].path = output_path(m, rows[i].path);
+		if (rows[i].key.size > 0)
+			rows[i].key = output_path(m, rows[i].key);
 	}
 	free(all.rows);
 	out.list_locks.summaries = rows;

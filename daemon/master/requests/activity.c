@@ -58,13 +58,14 @@ int64_t lease_overdue_ns(const struct master *m, const struct lease *l)
 	return late_ns >= MASTER_SILENT_NS ? late_ns : 0;
 }
 
-void holder_add_lease(struct master *m, const struct viewer *v, const struct node *n,
-		      struct wire_lock_party *p)
+void party_add_lease(struct master *m, const struct viewer *v, const struct node *n,
+		     struct wire_lock_party *p)
 {
+	const bool holds = p->fencing_token != 0;
 	const struct lease *l;
 
 	if (p->claim) {
-		p->expires_in_ns = time_later(p->claim_left_ns, NS_PER_MS);
+		p->expires_in_ns = holds ? time_later(p->claim_left_ns, NS_PER_MS) : 0;
 		return;
 	}
 	if (!sees_session(m, v, p->session))
@@ -73,7 +74,9 @@ void holder_add_lease(struct master *m, const struct viewer *v, const struct nod
 	CHECK(l != NULL);
 	p->overdue_ns = lease_overdue_ns(m, l);
 	p->expires_in_ns = time_later(lease_ends_at(l) - m->session_now_ns, NS_PER_MS);
-	p->lock_delay_ns = cell_holder(m->cell, n->instance, p->session, p->handle)->lock_delay_ns;
+	if (holds)
+		p->lock_delay_ns =
+			cell_holder(m->cell, n->instance, p->session, p->handle)->lock_delay_ns;
 }
 
 static bool is_blocked(const struct cell *c, const struct session_lock *at)

@@ -29,9 +29,9 @@ bool viewer_sees_lock(struct master *m, struct viewer *v, const struct node *n);
 const struct node *viewer_line(struct master *m, struct viewer *v, const struct line_waiter *w);
 /* Returns how long the renewal is overdue, or 0. */
 int64_t lease_overdue_ns(const struct master *m, const struct lease *l);
-/* Sets the holder's overdue time, expiry and lock-delay. */
-void holder_add_lease(struct master *m, const struct viewer *v, const struct node *n,
-		      struct wire_lock_party *p);
+/* Sets the overdue time and the expiry of a holder or a waiter, and a holder's lock-delay. */
+void party_add_lease(struct master *m, const struct viewer *v, const struct node *n,
+		     struct wire_lock_party *p);
 void holder_add_awaited(struct master *m, struct viewer *v, const struct node *n,
 			struct wire_lock_party *p);
 /* Sets the held and awaited counts, and returns the steps that this took. */

@@ -48,8 +48,7 @@ static void lock_status(struct master *m, const struct viewer *v, const struct n
 		struct wire_lock_party *p = &parties[i];
 
 		*p = lock_party_at(m, lock, i < held ? i : lock->holder_count + (i - held));
-		if (i < held)
-			holder_add_lease(m, v, n, p);
+		party_add_lease(m, v, n, p);
 		*bytes += 64 + 10ul * p->within_count + p->principal.size + p->host.size +
 			  p->command.size + p->owner.size;
 	}
@@ -72,9 +71,10 @@ static void list_one_lock(struct master *m, struct inbound *in, struct viewer *v
 	if (n != NULL && n->lock != NULL) {
 		if (!contenders_page(m, in, n->lock, in->r->list_locks.after_parties, &page))
 			return;
-		for (uint32_t i = 0; i < page.holder_count; i++) {
-			holder_add_lease(m, v, n, &page.parties[i]);
-			holder_add_awaited(m, v, n, &page.parties[i]);
+		for (uint32_t i = 0; i < page.count; i++) {
+			party_add_lease(m, v, n, &page.parties[i]);
+			if (i < page.holder_count)
+				holder_add_awaited(m, v, n, &page.parties[i]);
 		}
 		*status = lock_head(m, n);
 		status->holder_count = page.holder_count;

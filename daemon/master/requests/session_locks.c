@@ -54,8 +54,7 @@ static bool add_parties(struct master *m, struct page *p, const struct node *n)
 		if (p->count == p->limit)
 			return false;
 		party = lock_party_at(m, n->lock, session_lock_position(&at));
-		if (at.holds)
-			holder_add_lease(m, &p->viewer, n, &party);
+		party_add_lease(m, &p->viewer, n, &party);
 		page_add(m, p, lock_head(m, n), &party, at.holds);
 	}
 	return true;

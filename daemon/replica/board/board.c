@@ -41,6 +41,7 @@ struct board {
 		PICK_AWAITED,
 		PICK_HELD,
 		CYCLES,
+		POSSIBLE,
 		RECIPES,
 		LOCKS,
 		SESSIONS
@@ -157,12 +158,12 @@ static void pick(struct board *b, struct picks *p, const struct cell *cell, cons
 }
 
 /* Looks at the next lock with waiters. True: there is no further one, or no room for it. */
-static bool pick_awaited(struct board *b, const struct cell *cell)
+static bool pick_awaited(struct board *b, const struct cell *cell, int64_t now_unix_ms)
 {
 	const struct node *n = next_used(b, cell, true);
 
 	if (b->search == NULL)
-		b->search = cycle_search_new();
+		b->search = cycle_search_new(now_unix_ms);
 	if (n == NULL)
 		return true;
 	pick(b, &b->picks[weigh(cell, n->lock)], cell, n);
@@ -232,7 +233,7 @@ static bool next_cycle(struct board *b, const struct cell *cell)
 	b->waits = step == CYCLE_WAITS;
 	if (step != CYCLE_FOUND)
 		return step == CYCLE_NO_MORE;
-	b->cycle_count++;
+	b->cycle_count += b->stage == CYCLES;
 	if (b->written < BOARD_CYCLES_MAX && before < TEXT_ENOUGH_BYTES)
 		add_element(b, before,
 			    json_add(&b->text, b->written > 0 ? "," : "") &&
@@ -331,21 +332,25 @@ static void end_cycles(struct board *b)
 	b->search = NULL;
 }
 
-bool board_step(struct board *b, const struct cell *cell, int64_t (*clock_ns)(void),
-		struct buffer *ret_text)
+bool board_step(struct board *b, const struct cell *cell, int64_t now_unix_ms,
+		int64_t (*clock_ns)(void), struct buffer *ret_text)
 {
 	int64_t until_ns = clock_ns() + BOARD_STEP_NS;
 
 	do {
 		if (b->stage < PICK_AWAITED && survey(b, cell)) {
 			next_stage(b);
-		} else if (b->stage == PICK_AWAITED && pick_awaited(b, cell)) {
+		} else if (b->stage == PICK_AWAITED && pick_awaited(b, cell, now_unix_ms)) {
 			b->awaited_count = b->looked;
 			next_stage(b);
 		} else if (b->stage == PICK_HELD && pick_held(b, cell)) {
 			begin_text(b, cell);
 			next_stage(b);
 		} else if (b->stage == CYCLES && next_cycle(b, cell)) {
+			CHECK(json_add(&b->text, "],\"possible\":["));
+			cycle_search_turn_to_own(b->search);
+			next_stage(b);
+		} else if (b->stage == POSSIBLE && next_cycle(b, cell)) {
 			end_cycles(b);
 			next_stage(b);
 		} else if (b->stage == RECIPES && next_recipe(b, cell)) {

@@ -8,7 +8,8 @@
  *             most BOARD_SURVEY_VISITS sessions or nodes (board_gateways.h, board_queues.h)
  *   pick      takes BOARD_LOCKS_MAX locks from the index of those in use, the awaited ones first,
  *             and as many that belong to recipes
- *   cycles   searches the awaited locks (board_cycles.h), and writes BOARD_CYCLES_MAX cycles
+ *   cycles    searches the awaited locks (board_cycles.h), and writes BOARD_CYCLES_MAX cycles
+ *   possible  writes as many cycles within one session
  *   recipes   writes a summary of each recipe that was seen (board_recipes.h)
  *   locks     writes each lock that was picked, as it is by then
  *   sessions  writes the first BOARD_SESSIONS_MAX
@@ -33,8 +34,8 @@ struct board *board_new(void);
 void board_free(struct board *b);
 /* Goes on for a while. True: `ret_text` is a whole board, which the caller releases; the next call
  * begins another. `clock_ns` is read to limit the time. */
-bool board_step(struct board *b, const struct cell *cell, int64_t (*clock_ns)(void),
-		struct buffer *ret_text);
+bool board_step(struct board *b, const struct cell *cell, int64_t now_unix_ms,
+		int64_t (*clock_ns)(void), struct buffer *ret_text);
 /* Forgets what is begun, when nobody looks any more. */
 void board_forget(struct board *b);
 

@@ -16,13 +16,15 @@ struct party {
 	struct session_id session;
 	uint64_t instance;
 	struct grant since; /* the grant of a holder; for a waiter its ticket, as the revision */
+	int64_t since_unix_ms;
 	bool holds, exclusive, first;
 };
 
 struct cycle_search {
 	struct party *parties; /* owned */
 	uint32_t party_count, party_room;
-	bool left_out, begun;
+	int64_t began_unix_ms;
+	bool left_out, begun, yields_own;
 	struct wait_graph graph; /* belongs to the search from `begun` until `searched` */
 	atomic_bool searched;
 	atomic_uint owners;       /* the board, and the thread while it runs */
@@ -30,11 +32,12 @@ struct cycle_search {
 	struct board_cycle cycle; /* the next one, as far as it was compared */
 };
 
-struct cycle_search *cycle_search_new(void)
+struct cycle_search *cycle_search_new(int64_t now_unix_ms)
 {
 	struct cycle_search *s = mem_zalloc(sizeof(*s));
 
 	atomic_store(&s->owners, 1);
+	s->began_unix_ms = now_unix_ms;
 	return s;
 }
 
@@ -72,12 +75,14 @@ bool cycle_search_add(struct cycle_search *s, const struct cell *cell, const str
 	for (uint32_t i = 0; i < l->holder_count; i++) {
 		p.session = l->holders[i].session;
 		p.since = l->holders[i].grant;
+		p.since_unix_ms = l->holders[i].since_unix_ms;
 		s->parties[s->party_count++] = p;
 	}
 	p.holds = false;
 	for (uint32_t i = 0; i < l->waiter_count; i++) {
 		p.session = l->waiters[i].session;
 		p.since.revision = l->waiters[i].ticket;
+		p.since_unix_ms = l->waiters[i].since_unix_ms;
 		p.exclusive = l->waiters[i].mode == LOCK_EXCLUSIVE;
 		if (!cell_waiter_is_passive(cell, l, &l->waiters[i]))
 			s->parties[s->party_count++] = p;
@@ -87,21 +92,25 @@ bool cycle_search_add(struct cycle_search *s, const struct cell *cell, const str
 	return true;
 }
 
-static void graph_add(struct wait_graph *g, const struct cell *cell, const struct party *p)
+static void graph_add(struct cycle_search *s, const struct cell *cell, const struct party *p)
 {
-	const struct graph_party party = {.is_first = p->first,
+	const struct graph_party party = {.since_unix_ms = p->since_unix_ms,
+					  .is_first = p->first,
 					  .is_exclusive = p->exclusive,
-					  .holds = p->holds};
+					  .holds = p->holds,
+					  .is_doubted = p->since_unix_ms >
+							s->began_unix_ms - WAIT_GRAPH_PERSIST_MS};
 	uint64_t around[CELL_WITHIN_MAX];
 	const uint32_t count = cell_sessions_around(cell, p->session, around);
 
-	wait_graph_add(g, party, p->session, around, count);
+	wait_graph_add(&s->graph, party, p->session, around, count);
 }
 
 static void search(struct cycle_search *s)
 {
 	wait_graph_seal(&s->graph);
 	wait_graph_find_cycles(&s->graph);
+	wait_graph_find_own_cycles(&s->graph);
 	atomic_store(&s->searched, true);
 }
 
@@ -150,11 +159,10 @@ static const struct lock_waiter *waiter_now(const struct cell *cell, const struc
 		       ticket_compare);
 }
 
-/* Returns since when a session of the cycle waits for the next one; -1: it does so no more. */
-static int64_t link_since_unix_ms(const struct cycle_search *s, const struct cell *cell,
-				  const struct graph_link *link, const struct graph_link *next)
+/* Returns whether a session of the cycle still waits for the next one. */
+static bool link_stands(const struct cycle_search *s, const struct cell *cell,
+			const struct graph_link *link, const struct graph_link *next)
 {
-	const struct lock_waiter *w;
 	const struct party *p;
 
 	if (link->waiter == GRAPH_NONE) {
@@ -162,15 +170,13 @@ static int64_t link_since_unix_ms(const struct cycle_search *s, const struct cel
 		const struct session *inner = cell_session(
 			cell, (struct session_id){s->graph.sessions[next->session].id});
 
-		return inner != NULL && cell_session(cell, outer) != NULL ? inner->created_unix_ms
-									  : -1;
+		return inner != NULL && cell_session(cell, outer) != NULL;
 	}
 	p = &s->parties[link->blocker];
 	if (p->holds ? cell_grant_session(cell, p->instance, p->since).n == 0
 		     : waiter_now(cell, p) == NULL)
-		return -1;
-	w = waiter_now(cell, &s->parties[link->waiter]);
-	return w != NULL ? w->since_unix_ms : -1;
+		return false;
+	return waiter_now(cell, &s->parties[link->waiter]) != NULL;
 }
 
 /* Copies the owner text of a holder or waiter, unless the link has one. */
@@ -196,11 +202,12 @@ static void note_owner(const struct cycle_search *s, const struct cell *cell, ui
 static bool check_link(struct cycle_search *s, const struct cell *cell,
 		       struct board_cycle *ret_cycle)
 {
-	const struct graph_cycle *found = &s->graph.cycles[s->checked];
+	const struct graph_cycle *found = &(s->yields_own ? s->graph.own_cycles
+							  : s->graph.cycles)[s->checked];
 	struct board_cycle *c = &s->cycle;
 	const struct graph_link *link = &found->links[c->length];
-	const int64_t since_unix_ms =
-		link_since_unix_ms(s, cell, link, &found->links[(c->length + 1) % found->length]);
+	const bool stands = link_stands(s, cell, link,
+					&found->links[(c->length + 1) % found->length]);
 	struct board_link shown = {.session = {s->graph.sessions[link->session].id}};
 
 	if (link->blocker != GRAPH_NONE) {
@@ -214,26 +221,31 @@ static bool check_link(struct cycle_search *s, const struct cell *cell,
 			   &shown);
 		c->links[c->length] = shown;
 	}
-	if (since_unix_ms > c->since_unix_ms)
-		c->since_unix_ms = since_unix_ms;
-	if (++c->length < found->length && since_unix_ms >= 0)
+	c->since_unix_ms = found->since_unix_ms;
+	if (++c->length < found->length && stands)
 		return false;
 	*ret_cycle = *c;
 	*c = (struct board_cycle){0};
 	s->checked++;
-	return since_unix_ms >= 0;
+	return stands;
+}
+
+void cycle_search_turn_to_own(struct cycle_search *s)
+{
+	s->yields_own = true;
+	s->checked = 0;
 }
 
 enum cycle_step cycle_search_step(struct cycle_search *s, const struct cell *cell,
 				  struct board_cycle *ret_cycle)
 {
 	if (!s->begun && s->graph.party_count < s->party_count)
-		graph_add(&s->graph, cell, &s->parties[s->graph.party_count]);
+		graph_add(s, cell, &s->parties[s->graph.party_count]);
 	else if (!s->begun)
 		search_begin(s);
 	else if (!atomic_load(&s->searched))
 		return CYCLE_WAITS;
-	else if (s->checked == s->graph.cycle_count)
+	else if (s->checked == (s->yields_own ? s->graph.own_cycle_count : s->graph.cycle_count))
 		return CYCLE_NO_MORE;
 	else if (check_link(s, cell, ret_cycle))
 		return CYCLE_FOUND;

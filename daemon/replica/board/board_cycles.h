@@ -9,7 +9,8 @@
  * or a grant that is gone never comes back. So a cycle whose parts are all still there has really
  * stood, at the moment when the copy was complete.
  *
- * Every group of sessions that wait for each other has one cycle.
+ * Every group of sessions that wait for each other has one cycle. Parties that were younger than
+ * WAIT_GRAPH_PERSIST_MS when the search began are in none.
  */
 #ifndef CHUBBY_REPLICA_BOARD_CYCLES_H
 #define CHUBBY_REPLICA_BOARD_CYCLES_H
@@ -34,7 +35,7 @@ struct board_cycle {
 
 struct cycle_search;
 
-struct cycle_search *cycle_search_new(void);
+struct cycle_search *cycle_search_new(int64_t now_unix_ms);
 /* NULL is allowed. */
 void cycle_search_free(struct cycle_search *s);
 /* Copies a lock, before the first step. False: the search has no room for it. */
@@ -45,6 +46,8 @@ enum cycle_step { CYCLE_GOES_ON, CYCLE_WAITS, CYCLE_FOUND, CYCLE_NO_MORE };
  * still searches. */
 enum cycle_step cycle_search_step(struct cycle_search *s, const struct cell *cell,
 				  struct board_cycle *ret_cycle);
+/* After CYCLE_NO_MORE, lets further steps yield the cycles within one session. */
+void cycle_search_turn_to_own(struct cycle_search *s);
 /* Returns whether no lock was left out for lack of room. */
 bool cycle_search_is_whole(const struct cycle_search *s);
 

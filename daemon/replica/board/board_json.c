@@ -87,14 +87,21 @@ static bool holds(const struct lock *l, struct session_id session)
 static bool add_holds(struct buffer *b, const struct cell *cell, struct session_id id)
 {
 	const struct session *s = cell_session(cell, id);
+	const struct node *listed[HOLDS_SHOWN];
 	uint32_t shown = 0;
 	bool fits = json_add(b, ",\"holds\":[");
 
 	for (uint32_t i = 0; s != NULL && fits && i < s->lock_count && i < 4 * HOLDS_SHOWN; i++) {
 		const struct node *n = cell_node(cell, s->locks[i]);
+		uint32_t k = 0;
 
-		if (n == NULL || n->lock == NULL || !holds(n->lock, id) || shown == HOLDS_SHOWN)
+		/* A session has an entry for each of its holds and waits, even of one lock. */
+		while (k < shown && listed[k] != n)
+			k++;
+		if (k < shown || n == NULL || n->lock == NULL || !holds(n->lock, id) ||
+		    shown == HOLDS_SHOWN)
 			continue;
+		listed[shown] = n;
 		fits = json_add(b, shown++ > 0 ? "," : "") && board_add_path(b, n);
 	}
 	return fits && json_add(b, "]");
@@ -167,6 +174,8 @@ static bool add_lock(struct buffer *b, const struct cell *cell, const struct nod
 		       add_holds(b, cell, w->session) &&
 		       (!f.for_graph || add_wait(b, cell, l, i)) &&
 		       json_add(b, ",\"probe\":%s", w->probe ? "true" : "false") &&
+		       json_add(b, ",\"standby\":%s",
+				cell_waiter_is_passive(cell, l, w) ? "true" : "false") &&
 		       json_add(b, ",\"mode\":\"%s\",\"since\":%" PRId64 "}", mode_name(w->mode),
 				w->since_unix_ms);
 	}

@@ -70,19 +70,10 @@ static bool recognize(const struct cell *cell, const struct node *directory, str
 		*ret = (struct recipe){&kinds[i], (uint32_t)size, n->lock};
 		return true;
 	}
-	n = child(cell, directory, "leader");
-	if (n == NULL || !n->ephemeral || directory->lock == NULL ||
-	    directory->lock->mode != LOCK_EXCLUSIVE || directory->lock->holder_count == 0)
+	if (!cell_is_election(cell, directory))
 		return false;
 	*ret = (struct recipe){0};
 	return true;
-}
-
-bool board_is_election(const struct cell *cell, const struct node *n)
-{
-	struct recipe r;
-
-	return recognize(cell, n, &r) && r.kind == NULL;
 }
 
 struct board_parts board_parts_of(const struct cell *cell, const struct node *directory)

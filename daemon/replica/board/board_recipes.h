@@ -1,6 +1,6 @@
 /*
  * Recognizes elections, semaphores and groups of shards by their nodes (docs/recipes.md), so that
- * the status page shows each as one row. This is only for display and metrics.
+ * the status page shows each as one row. This is only for display.
  */
 #ifndef CHUBBY_REPLICA_BOARD_RECIPES_H
 #define CHUBBY_REPLICA_BOARD_RECIPES_H
@@ -23,8 +23,6 @@ struct board_parts board_parts_of(const struct cell *cell, const struct node *di
 /* `index` counts from 0. */
 struct bytes board_part_path(const struct board_parts *parts, uint32_t index,
 			     char ret_text[BOARD_PART_PATH_BYTES]);
-/* Returns whether the node is the directory of an election that has a leader. */
-bool board_is_election(const struct cell *cell, const struct node *n);
 /* Returns the directory of the recipe that uses the lock of this node; NULL: none does. */
 const struct node *board_recipe_of(const struct cell *cell, const struct node *n);
 /* Returns the number of nodes that board_add_recipe() looks up. */

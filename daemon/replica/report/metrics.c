@@ -25,6 +25,7 @@ struct readings {
 	const struct meters *meters;
 	struct survey_deadlocks deadlocks;
 	struct wait_totals waits;
+	struct hold_survey holds;
 	struct directory_list wait_directories;
 	const struct web_principals *principals;
 	struct quota_reading fullest[QUOTAS_NAMED_MAX]; /* the fullest one comes first */
@@ -109,6 +110,17 @@ static void add_waits(const struct readings *v, struct web_metric_list *list)
 			"`wait-alert-directories`. The `directory` label omits `/ls/CELL`. Without "
 			"the setting, there is one series with an empty label and the value 0.",
 			(double)v->waits.longest_below_ms[i] / 1000);
+
+		web_metric_label(m, "directory", v->wait_directories.paths[i]);
+	}
+	for (uint32_t i = 0; i == 0 || i < v->wait_directories.count; i++) {
+		struct web_metric *m = web_gauge(
+			list, "directory_longest_hold_seconds",
+			"On the master, the age of the oldest current hold in each directory of the "
+			"setting `wait-alert-directories`, excluding [leaders and "
+			"shards](alerts.md#chubbylonghold). The `directory` label omits `/ls/CELL`. An update takes "
+			"about a second for every 4,000 held locks in these directories.",
+			(double)v->holds.longest_ms[i] / 1000);
 
 		web_metric_label(m, "directory", v->wait_directories.paths[i]);
 	}
@@ -470,6 +482,7 @@ void replica_metrics(const struct replica *r, const struct web_principals *princ
 	struct readings v = {
 		.deadlocks = r->survey.deadlocks,
 		.waits = r->wait_survey.totals,
+		.holds = r->wait_survey.holds,
 		.wait_directories = r->wait_survey.directories,
 		.principals = principals,
 		.is_encrypted = r->config->tls != NULL,

@@ -380,7 +380,8 @@ void replica_board_turn(struct replica *r, int64_t now_ns)
 		return;
 	}
 	began_ns = clock_now_ns();
-	if (board_step(r->board, engine_cell(r->engine), clock_now_ns, &text)) {
+	if (board_step(r->board, engine_cell(r->engine), clock_wall_unix_ms(), clock_now_ns,
+		       &text)) {
 		web_board(r->web, &text);
 		r->board_at_ns = began_ns + BOARD_REST_NS + (began_ns - r->board_began_ns);
 		r->board_began_ns = r->board_at_ns;

@@ -6,6 +6,7 @@
  *   principals.c      reads the table of principals
  *   survey.c          finds deadlocks for the metrics
  *   wait_survey.c     finds the longest waits for the metrics
+ *   hold_survey.c     finds the longest holds for the metrics
  *   meters.c          counts of its own work, and the latest events
  *   audit.c           who did what, in a file
  *   master_changes.c  logs who is master

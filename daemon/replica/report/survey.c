@@ -52,7 +52,7 @@ void survey_turn(struct survey *s, const struct cell *cell, int64_t now_ns)
 		return;
 	s->step_at_ns = now_ns + SURVEY_PAUSE_NS;
 	if (s->search == NULL)
-		s->search = cycle_search_new();
+		s->search = cycle_search_new(clock_wall_unix_ms());
 	do
 		step = advance(s, cell);
 	while (step != CYCLE_WAITS && step != CYCLE_NO_MORE &&

@@ -4,10 +4,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "replica/board/board_recipes.h"
-
-/* A waiter behind so many passive ones is not found. */
-#define PASSIVE_WAITERS_MAX 1024
 
 void wait_survey_release(struct wait_survey *s)
 {
@@ -53,7 +49,7 @@ static uint32_t visit_next_lock(struct wait_survey *s, const struct cell *cell, 
 	const struct node *n = cell_used_lock_after(cell, (struct bytes){p->after, p->after_size},
 						    true);
 	struct bytes alias;
-	uint32_t i;
+	uint32_t standbys, steps = 1;
 
 	if (n == NULL) {
 		p->has_all_locks = true;
@@ -62,17 +58,10 @@ static uint32_t visit_next_lock(struct wait_survey *s, const struct cell *cell, 
 	alias = path_alias(n->path, n->instance, p->after);
 	memmove(p->after, alias.data, alias.size);
 	p->after_size = alias.size;
-	if (board_is_election(cell, n))
-		return 1;
-	for (i = 0; i < n->lock->waiter_count && i < PASSIVE_WAITERS_MAX; i++) {
-		const struct lock_waiter *w = &n->lock->waiters[i];
-
-		if (!cell_waiter_is_passive(cell, n->lock, w)) {
-			note_wait(s, n->path, now_unix_ms - w->since_unix_ms);
-			break;
-		}
-	}
-	return 1 + i;
+	standbys = cell_standby_count(cell, n, &steps);
+	if (standbys < n->lock->waiter_count)
+		note_wait(s, n->path, now_unix_ms - n->lock->waiters[standbys].since_unix_ms);
+	return steps;
 }
 
 void wait_survey_turn(struct wait_survey *s, const struct cell *cell, const struct master *m,
@@ -87,8 +76,10 @@ void wait_survey_turn(struct wait_survey *s, const struct cell *cell, const stru
 	if (m == NULL || !master_serving(m)) {
 		s->totals = (struct wait_totals){0};
 		s->pass = (struct wait_pass){0};
+		s->holds = (struct hold_survey){0};
 		return;
 	}
+	hold_survey_turn(&s->holds, cell, &s->directories, now_unix_ms);
 	for (uint32_t steps = 0; steps < WAIT_SURVEY_STEPS && !s->pass.has_all_locks;)
 		steps += visit_next_lock(s, cell, now_unix_ms);
 	if (master_census(m, &s->pass.census, WAIT_SURVEY_STEPS, visit_line, s) &&

@@ -9,6 +9,7 @@
 
 #include "config/directory_list.h"
 #include "master/master.h"
+#include "replica/report/hold_survey.h"
 
 #define WAIT_SURVEY_STEPS 2048
 
@@ -20,6 +21,7 @@ struct wait_totals {
 struct wait_survey {
 	char *setting; /* owned; the text of `directories` */
 	struct directory_list directories;
+	struct hold_survey holds;  /* of the same directories */
 	struct wait_totals totals; /* of the last complete pass */
 	struct wait_pass {
 		struct wait_totals totals;

@@ -10,7 +10,7 @@ function party(p, now, note = "") {
 		item.append(make("span", ", claim", {class: "faint", "data-claim": p.session}));
 	if (p.probe)
 		item.append(make("span", ", or for another lock", {class: "faint"}));
-	if (p.holds && p.holds.length > 0)
+	if (p.holds && p.holds.length > 0 && !p.standby)
 		item.append(make("span", ", holds ", {class: "warn-text"}, ...heldLinks(p)));
 	return item;
 }
@@ -118,7 +118,7 @@ function holderRow(p, now) {
 
 function waiterRow(p, now) {
 	return make("tr", null, {}, labelled("position", number(p.position)), whoCell(p), sinceCell(p, now),
-		labelled("wants", `${p.mode}${p.claim ? ", as a claim" : ""}${p.probe ? ", or another lock" : ""}`),
+		labelled("wants", `${p.mode}${p.claim ? ", as a claim" : ""}${p.probe ? ", or another lock" : p.standby ? ", as a standby" : ""}`),
 		make("td", null, p.holds.length > 0 ? {"data-label": "holds"} : {}, ...heldLinks(p)));
 }
 

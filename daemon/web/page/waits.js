@@ -75,11 +75,11 @@ function drawCircle({length, links}) {
  * whose mode conflicts with its own. The rules are those of daemon/cell/circles.c. */
 function blockers(l, position) {
 	const w = l.waiters[position], conflicts = (mode) => mode === "exclusive" || w.mode === "exclusive";
-	if (w.probe || w.second)
+	if (w.standby || w.second)
 		return [];
 	if (l.holders.length > 0 && conflicts(l.mode))
 		return l.holders;
-	return l.waiters.slice(0, position).filter((p) => !p.probe && conflicts(p.mode)).slice(0, 1);
+	return l.waiters.slice(0, position).filter((p) => !p.standby && conflicts(p.mode)).slice(0, 1);
 }
 
 /* Returns the sessions, each with the queues of those that wait for it. The waits of the circles
@@ -179,6 +179,12 @@ function drawTree({rows, arrows, sentences, dead}) {
 	return figure("tree", make("figcaption", dead ? "Waiting behind a deadlock" : "Waiting"), y, parts, sentences);
 }
 
+function describePossible({length, links}) {
+	const paths = links.map(pathOf).filter(Boolean), more = length - paths.length;
+	return make("li", plain(`${who(links[0])} both holds and waits for `
+		+ `${new Intl.ListFormat("en").format(more > 0 ? [...paths, `${number(more)} more`] : paths)}.`));
+}
+
 function waitsVerdict({circles, circle_count: count}) {
 	if (count === 0)
 		return "";
@@ -213,6 +219,8 @@ function showWaits({board, now}) {
 	const trees = waitTrees(board);
 	at("waits").hidden = location.search !== ""
 		|| (trees.length === 0 && board.circle_count <= board.circles.length && board.searched_all);
+	at("possible").hidden = location.search !== "" || board.possible.length === 0;
+	show("possible-list", board.possible, (possible) => possible.map(describePossible));
 	at("deadlocks").firstChild.textContent = `${plural(board.circle_count, "deadlock", "deadlocks")} among the clients`;
 	show("knot-verdict", waitsVerdict(board) || "Too many clients wait to search them all for deadlocks.", (text) => [text]);
 	at("knot-verdict").className = board.circle_count > 0 ? "bad-text" : "";

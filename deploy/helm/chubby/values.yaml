@@ -83,7 +83,7 @@ platformAssignsUser: false
 stopWaitSeconds: 3600
 
 # Further settings of chubbyd, such as lease-ms: 1000. `man chubbyd` lists them.
-# To enable the alert ChubbyLongWait, add wait-alert-directories: "/ls/local/a,/ls/local/b".
+# For ChubbyLongWait and ChubbyLongHold, add wait-alert-directories: "/ls/local/a,/ls/local/b".
 # With more than 5,000 sessions, add stop-wait-standbys: "yes".
 settings: {}
 

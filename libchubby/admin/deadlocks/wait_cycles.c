@@ -9,6 +9,7 @@
 #include "admin/deadlocks/wait_graph.h"
 
 #include "base/check.h"
+#include "base/time.h"
 
 struct edge {
 	uint32_t to;
@@ -66,6 +67,28 @@ static void party_edges_add(struct search *s, uint32_t i)
 	edge_add(s, vertex_of(g, i, true), vertex_of(g, i - 1, true), GRAPH_NONE);
 	if (counts && !p->holds && !p->takes_turns)
 		edge_add(s, p->session, vertex_of(g, i - 1, !p->is_exclusive), i);
+}
+
+/* The waiters of a lock that still changes hands are making progress, however long they wait. */
+static void grants_spread(struct wait_graph *g)
+{
+	for (uint32_t first = 0, end; first < g->party_count; first = end) {
+		int64_t granted_unix_ms = 0;
+		bool is_doubted = false;
+
+		for (end = first;
+		     end < g->party_count && (end == first || !g->parties[end].is_first); end++) {
+			const struct graph_party *p = &g->parties[end];
+
+			if (p->holds)
+				granted_unix_ms = time_later(granted_unix_ms, p->since_unix_ms);
+			is_doubted = is_doubted || (p->holds && p->is_doubted);
+		}
+		for (struct graph_party *p = &g->parties[first]; p < &g->parties[end]; p++) {
+			p->since_unix_ms = time_later(p->since_unix_ms, granted_unix_ms);
+			p->is_doubted = p->is_doubted || is_doubted;
+		}
+	}
 }
 
 static void search_init(struct search *s, struct wait_graph *g)
@@ -231,6 +254,7 @@ void wait_graph_find_cycles(struct wait_graph *g)
 {
 	struct search s;
 
+	grants_spread(g);
 	search_init(&s, g);
 	for (uint32_t i = 0; i < s.vertex_count; i++) {
 		if (s.vertices[i].order == 0)

@@ -2,6 +2,7 @@
 #include "admin/deadlocks/wait_graph.h"
 
 #include "base/table.h"
+#include "base/time.h"
 
 /* ---- sessions and parties ------------------------------------------------------------------- */
 
@@ -40,6 +41,7 @@ void wait_graph_add(struct wait_graph *g, struct graph_party party, struct sessi
 	GROW(g->parties, at, g->party_room);
 	g->lock_count += party.is_first;
 	party.session = s->index;
+	party.lock_number = g->lock_count;
 	party.next_of_session = GRAPH_NONE;
 	party.takes_turns = !party.holds && s->last_lock == g->lock_count;
 	g->parties[at] = party;
@@ -101,13 +103,25 @@ void wait_graph_release(struct wait_graph *g)
 	wait_graph_seal(g);
 	for (uint32_t i = 0; i < g->cycle_count; i++)
 		free(g->cycles[i].links);
+	for (uint32_t i = 0; i < g->own_cycle_count; i++)
+		free(g->own_cycles[i].links);
 	free(g->cycles);
+	free(g->own_cycles);
 	free(g->parties);
 	free(g->sessions);
 	*g = (struct wait_graph){0};
 }
 
 /* ---- two listings --------------------------------------------------------------------------- */
+
+int64_t wait_graph_persist_in_ms(const struct wait_graph *g, int64_t now_unix_ms)
+{
+	int64_t age_ms = WAIT_GRAPH_PERSIST_MS;
+
+	for (uint32_t i = 0; i < g->party_count; i++)
+		age_ms = time_earlier(age_ms, now_unix_ms - g->parties[i].since_unix_ms);
+	return WAIT_GRAPH_PERSIST_MS - time_later(age_ms, 0);
+}
 
 /* Names one grant or one wait. Shared holders have the same token, so the time is a part of it. */
 struct party_key {

@@ -8,6 +8,10 @@
  *
  * A probe is no party at all. A session that holds the lock itself, or is further ahead in the
  * queue, waits for no one there. This file does no I/O, and needs linear time and memory.
+ *
+ * The threads of a busy server form such cycles all the time, and leave them again. A cycle is
+ * therefore a deadlock only if it persists: none of its holds and waits has begun, and none of its
+ * locks has been granted, for WAIT_GRAPH_PERSIST_MS. The caller marks the parties that are younger.
  */
 #ifndef CHUBBY_ADMIN_WAIT_GRAPH_H
 #define CHUBBY_ADMIN_WAIT_GRAPH_H
@@ -15,21 +19,23 @@
 #include "wire/message.h"
 
 #define GRAPH_NONE UINT32_MAX
+#define WAIT_GRAPH_PERSIST_MS 1500
 
 /* A holder or a waiter. */
 struct graph_party {
 	const struct wire_lock_status *lock; /* borrowed, as the next one; NULL without a listing */
 	const struct wire_lock_party *who;
-	int64_t since_unix_ms;
-	bool is_first; /* of its lock */
+	int64_t since_unix_ms; /* the search raises it to that of the lock's latest grant */
+	bool is_first;         /* of its lock */
 	bool is_exclusive, is_probe;
 	bool holds;
+	bool is_doubted; /* it has not persisted; the search extends this to a holder's whole lock */
 
 	/* The graph sets the rest. */
 	uint32_t session;         /* an index of the graph's sessions */
+	uint32_t lock_number;     /* counted from 1 */
 	uint32_t next_of_session; /* an index of its parties, or GRAPH_NONE */
 	bool takes_turns;         /* its session holds the lock, or is further ahead */
-	bool is_doubted;          /* see wait_graph_confirm() */
 	bool in_cycle;
 };
 
@@ -59,8 +65,8 @@ struct graph_cycle {
 struct wait_graph {
 	struct graph_party *parties; /* lock by lock: the holders, then the queue */
 	struct graph_session *sessions;
-	struct graph_cycle *cycles;
-	uint32_t party_count, session_count, cycle_count;
+	struct graph_cycle *cycles, *own_cycles;
+	uint32_t party_count, session_count, cycle_count, own_cycle_count;
 
 	/* For wait_graph_add(). */
 	struct known_session *known;
@@ -76,11 +82,16 @@ void wait_graph_seal(struct wait_graph *g);
 /* Makes the graph of these locks, which it borrows, without its cycles. */
 void wait_graph_init(struct wait_graph *g, const struct wire_lock_status *locks, size_t count);
 void wait_graph_release(struct wait_graph *g);
+/* Returns how long after `now_unix_ms` all parties that remain will have persisted. */
+int64_t wait_graph_persist_in_ms(const struct wait_graph *g, int64_t now_unix_ms);
 /* Keeps the parties out of cycles that an earlier listing did not have in the same way. A listing
  * is no snapshot, but what two listings agree on was all there at the moment between them. */
 void wait_graph_confirm(struct wait_graph *g, const struct wait_graph *earlier);
 /* Finds one cycle in each group of sessions that all wait for each other. It is a shortest one
  * through its first session, which is a holder where that is possible. Call it once. */
 void wait_graph_find_cycles(struct wait_graph *g);
+/* Finds the sessions that both hold and await at least two locks, whose threads may therefore be
+ * deadlocked. Each link of such a cycle is one of those locks. Call it once, after the above. */
+void wait_graph_find_own_cycles(struct wait_graph *g);
 
 #endif

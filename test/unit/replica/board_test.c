@@ -17,6 +17,7 @@
 #include "replica/board/board_slots.h"
 
 #define MANY 100000
+#define NOW_UNIX_MS 100000 /* long after the times of the fixture */
 #define STEP_MOST_NS (20 * NS_PER_MS)
 
 static int64_t ticks;
@@ -66,7 +67,7 @@ static json_t *make_board(const struct fixture *f, struct board *b, uint32_t *re
 	uint32_t steps = 1;
 	json_t *read;
 
-	while (!board_step(b, f->cell, clock_of_paper, &text))
+	while (!board_step(b, f->cell, NOW_UNIX_MS, clock_of_paper, &text))
 		steps++;
 	read = json_loadb((const char *)text.data, text.size, 0, NULL);
 	assert_non_null(read);
@@ -168,7 +169,7 @@ static void many_locks(void **state)
 		struct buffer text;
 		int64_t began_ns = computed_ns(), took_ns;
 
-		whole = board_step(b, f->cell, computed_ns, &text);
+		whole = board_step(b, f->cell, NOW_UNIX_MS, computed_ns, &text);
 		took_ns = computed_ns() - began_ns;
 		longest_ns = took_ns > longest_ns ? took_ns : longest_ns;
 		if (whole)
@@ -221,7 +222,7 @@ static void cell_changes_meanwhile(void **state)
 		snprintf(path, sizeof(path), "/%d", i);
 		quick_acquire(f, s, quick_file(f, s, path), 1);
 	}
-	assert_false(board_step(b, f->cell, clock_of_paper, &text));
+	assert_false(board_step(b, f->cell, NOW_UNIX_MS, clock_of_paper, &text));
 	end_session(f, s, SESSION_END_CLOSED);
 	board = make_board(f, b, NULL);
 	for (size_t i = 0; i < json_array_size(json_object_get(board, "locks")); i++) {
@@ -290,7 +291,7 @@ static void cycle_ends_meanwhile(void **state)
 	struct buffer text;
 	json_t *board;
 
-	assert_false(board_step(b, f->cell, clock_of_paper, &text));
+	assert_false(board_step(b, f->cell, NOW_UNIX_MS, clock_of_paper, &text));
 	end_session(f, s, SESSION_END_CLOSED);
 	board = make_board(f, b, NULL);
 	assert_int_equal(number_at(board, "awaited_count"), 3);
@@ -304,7 +305,7 @@ static void long_cycle(void **state)
 {
 	struct fixture *f = *state;
 	const struct session_id first = make_cycle(f, "a", 2000);
-	struct cycle_search *s = cycle_search_new();
+	struct cycle_search *s = cycle_search_new(NOW_UNIX_MS);
 	struct board *b = board_new();
 	json_t *board = make_board(f, b, NULL);
 	const json_t *cycle = json_array_get(json_object_get(board, "circles"), 0);
