@@ -93,6 +93,13 @@ const struct asked *status_answer_of(const struct asked asked[], uint32_t count,
 				     struct replica_id id);
 extern const char status_certificate_advice[];
 
+/* ---- status_certificates.c ------------------------------------------------------------------ */
+
+/* These return why the peer certificate of `a`, or of any replica, would fail on a new connection.
+ * NULL: it would not. The caller frees the message. */
+char *status_peer_fault_of(const struct asked asked[], uint32_t count, const struct asked *a);
+char *status_peer_fault(const struct asked asked[], uint32_t count);
+
 /* ---- can_stop.c ----------------------------------------------------------------------------- */
 
 /* Prints the answer for `count` replicas, and returns the exit code. */

@@ -162,6 +162,18 @@ static void await_clients(const struct question *q, struct verdict *v)
 	}
 }
 
+/* Open connections outlive a bad renewal, but a restarted replica needs new ones. */
+static void check_certificates(const struct question *q, struct verdict *v)
+{
+	char *fault = v->error == ERROR_OK ? status_peer_fault(q->asked, q->asked_count) : NULL;
+
+	if (fault == NULL)
+		return;
+	v->error = ERROR_BUSY;
+	(void)snprintf(v->reason, sizeof(v->reason), "the replicas could not reconnect: %s", fault);
+	free(fault);
+}
+
 /* Returns a named replica that is not a member, or 0. */
 static uint32_t find_stranger(const struct question *q)
 {
@@ -193,6 +205,7 @@ static void judge_members(struct question *q, struct verdict *v)
 		q->goal_ns = clock_now_ns();
 	}
 	judge_quorum(q, v);
+	check_certificates(q, v);
 	await_standbys(q, v);
 	await_clients(q, v);
 }

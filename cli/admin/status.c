@@ -715,6 +715,21 @@ static int no_master(const struct cli *c, const struct view *v)
 	return error_exit_code(ERROR_UNAVAILABLE);
 }
 
+/* Without a master, bad certificates are a likelier cause than the network. */
+static int report_certificates(const struct view *v)
+{
+	char *fault = status_peer_fault(v->asked, v->asked_count);
+
+	if (fault == NULL)
+		return 0;
+	say("%s: %s",
+	    v->master == NULL ? "no master, and the replicas cannot reconnect"
+			      : "the replicas could not reconnect after a restart",
+	    fault);
+	free(fault);
+	return v->master == NULL ? error_exit_code(ERROR_UNAVAILABLE) : 0;
+}
+
 static int status_main(const struct cli *c)
 {
 	const struct chubby_error *refused;
@@ -735,6 +750,8 @@ static int status_main(const struct cli *c)
 		status = show_json(c, &v);
 	else
 		show_text(c, &v);
+	if (status == 0)
+		status = report_certificates(&v);
 	if (status == 0 && v.master == NULL)
 		status = no_master(c, &v);
 	if (status == 0 && v.stall != NULL) {

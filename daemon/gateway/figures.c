@@ -109,9 +109,7 @@ void gateway_figures_publish(struct web *web, const struct gateway_figures *g,
 		/* The liveness check must fail if either thread hangs. */
 		.published_ns = g->has_http ? g->http.published_ns : clock_now_ns(),
 	};
-	const int64_t left_s = time_earlier(g->is_encrypted ? g->certificate_left_s : TIME_NEVER,
-					    g->http.is_encrypted ? g->http.certificate_left_s
-								 : TIME_NEVER);
+	const struct tls_expiry *expiry = g->is_encrypted ? &g->certificate : NULL;
 
 	if (trouble != NULL)
 		snprintf(w.trouble, sizeof(w.trouble), "%.500s\n", trouble);
@@ -122,8 +120,13 @@ void gateway_figures_publish(struct web *web, const struct gateway_figures *g,
 	}
 	if (g->has_http)
 		add_http(&w, &g->http);
-	if (left_s != TIME_NEVER)
+	if (g->http.is_encrypted && (expiry == NULL || g->http.certificate.left_s < expiry->left_s))
+		expiry = &g->http.certificate;
+	if (expiry != NULL) {
 		add(&w, "certificate_expires_seconds", "gauge",
-		    "time until the certificate expires", (double)left_s);
+		    "time until the certificate expires", (double)expiry->left_s);
+		add(&w, "certificate_warning_seconds", "gauge",
+		    "remaining time below which that expiry is urgent", (double)expiry->warning_s);
+	}
 	web_publish_gateway(web, &w);
 }

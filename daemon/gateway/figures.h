@@ -12,7 +12,7 @@ struct gateway_figures {
 	bool has_http;
 	uint64_t sessions_lost;
 	bool is_encrypted;
-	int64_t certificate_left_s;
+	struct tls_expiry certificate;
 };
 
 /* `trouble` says why the gateway is not ready; NULL: it is. `sockets` is NULL if only HTTP is

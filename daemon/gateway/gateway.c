@@ -271,7 +271,7 @@ static void signals_take(struct gateway *g)
 static void tick(struct gateway *g, int64_t now_ns)
 {
 	if (g->tls != NULL)
-		g->figures.certificate_left_s = tls_server_renew(g->tls);
+		g->figures.certificate = tls_server_renew(g->tls);
 	zookeeper_refresh(g->layer);
 	sockets_tick(g->sockets, now_ns);
 	heap_turn(&g->heap, 0, clock_now_ns());

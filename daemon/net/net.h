@@ -222,11 +222,11 @@ char *net_certificate_misfit(const struct net *n, struct replica_id self, const 
 struct tls_ports *net_certificates(const struct net *n);
 /* Returns the replica that the certificate of the peers' port names; 0: it names none. */
 struct replica_id net_certified_replica(const struct net *n);
-/* Returns the seconds until the certificates of a port end, below 0 afterwards; false: it speaks
- * plaintext. */
-bool net_certificate_ends(const struct net *n, bool peers, int64_t *ret_left_s);
-/* Returns what to do about an invalid canary.crt or certificates that end soon; NULL: nothing. The
- * caller frees it. */
+/* Returns false if the ports speak plaintext. */
+struct tls_health;
+bool net_certificate_health(const struct net *n, struct tls_health *ret_health);
+/* Returns what to do about an invalid canary.crt, or certificates that are unusable or end soon;
+ * NULL: nothing. The caller frees it. */
 char *net_certificate_notice(const struct net *n);
 /* Whether the canary.crt of either port is invalid. */
 bool net_issuer_is_broken(const struct net *n);

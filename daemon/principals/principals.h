@@ -24,12 +24,17 @@ void principals_free(struct principals *t); /* NULL is allowed */
 /* Sets the time for the other functions, so that a request does not have to read a clock. */
 void principals_tick(struct principals *t, int64_t now_unix_s);
 
+struct principal_validity {
+	int64_t until_unix_s;
+	int64_t life_s; /* of a certificate that an issuer may renew automatically; else 0 */
+};
+
 /* Records a new connection with an accepted certificate. */
 void principals_connect(struct principals *t, struct bytes name, struct bytes host,
-			int64_t until_unix_s);
+			struct principal_validity validity);
 /* A census lists all open connections, and thereby removes the closed ones. */
 void principals_census_add(struct principals *t, struct bytes name, struct bytes host,
-			   int64_t until_unix_s);
+			   struct principal_validity validity);
 void principals_census_end(struct principals *t);
 
 enum principal_outcome {
@@ -41,6 +46,7 @@ void principals_count(struct principals *t, struct bytes name, enum principal_ou
 
 struct principal_certificate {
 	int64_t until_unix_s; /* 0: there is none */
+	int64_t life_s;
 	char host[PRINCIPAL_HOST_BYTES];
 };
 

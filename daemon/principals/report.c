@@ -37,8 +37,12 @@ static bool is_expiring(const struct principal_row *r, const struct principals_q
 			int64_t now_unix_s)
 {
 	const int64_t until_unix_s = principal_certificate(r)->until_unix_s;
+	const int64_t life_s = principal_certificate(r)->life_s;
 
 	if (until_unix_s < now_unix_s || until_unix_s - now_unix_s >= q->warning_s)
+		return false;
+	/* Such a certificate would be reported from its first moment, and so would its successor. */
+	if (life_s > 0 && life_s <= q->warning_s)
 		return false;
 	if (r->connected.until_unix_s != 0)
 		return true;

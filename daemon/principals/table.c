@@ -155,16 +155,17 @@ static struct principal_row *row_of(struct principals *t, struct bytes name, boo
 	return &rows[i];
 }
 
-static void keep_earlier(struct principal_certificate *c, struct bytes host, int64_t until_unix_s)
+static void keep_earlier(struct principal_certificate *c, struct bytes host,
+			 struct principal_validity v)
 {
-	if (c->until_unix_s != 0 && c->until_unix_s <= until_unix_s)
+	if (c->until_unix_s != 0 && c->until_unix_s <= v.until_unix_s)
 		return;
-	*c = (struct principal_certificate){.until_unix_s = until_unix_s};
+	*c = (struct principal_certificate){.until_unix_s = v.until_unix_s, .life_s = v.life_s};
 	memcpy(c->host, host.data, host.size < sizeof(c->host) ? host.size : sizeof(c->host) - 1);
 }
 
 void principals_connect(struct principals *t, struct bytes name, struct bytes host,
-			int64_t until_unix_s)
+			struct principal_validity validity)
 {
 	struct principal_row *r;
 
@@ -173,8 +174,8 @@ void principals_connect(struct principals *t, struct bytes name, struct bytes ho
 	if (r != NULL) {
 		r->seen_unix_s = t->now_unix_s;
 		r->latest.until_unix_s = 0;
-		keep_earlier(&r->latest, host, until_unix_s);
-		keep_earlier(&r->connected, host, until_unix_s);
+		keep_earlier(&r->latest, host, validity);
+		keep_earlier(&r->connected, host, validity);
 	}
 	pthread_mutex_unlock(&t->mutex);
 }
@@ -191,8 +192,9 @@ static bool expires_first_in_set(const struct principals *t, struct bytes name,
 }
 
 void principals_census_add(struct principals *t, struct bytes name, struct bytes host,
-			   int64_t until_unix_s)
+			   struct principal_validity validity)
 {
+	const int64_t until_unix_s = validity.until_unix_s;
 	struct principal_row *r;
 
 	pthread_mutex_lock(&t->mutex);
@@ -202,7 +204,7 @@ void principals_census_add(struct principals *t, struct bytes name, struct bytes
 		if (r == NULL && expires_first_in_set(t, name, until_unix_s))
 			r = row_of(t, name, true);
 		if (r != NULL)
-			keep_earlier(&r->census, host, until_unix_s);
+			keep_earlier(&r->census, host, validity);
 	}
 	pthread_mutex_unlock(&t->mutex);
 }

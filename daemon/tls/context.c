@@ -86,15 +86,11 @@ SSL_CTX *tls_context_new(const struct credentials *own)
 	/* The system may want a newer one. */
 	if (SSL_CTX_get_min_proto_version(c) < TLS1_2_VERSION)
 		(void)SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
-	if (SSL_CTX_set_cipher_list(c, "ECDHE+AESGCM:ECDHE+CHACHA20") != 1 ||
-	    !show_certificates(c, credentials_certificates(own)) ||
+	if (!tls_policy_apply(c) || !show_certificates(c, credentials_certificates(own)) ||
 	    !use_key(c, credentials_key(own))) {
 		SSL_CTX_free(c);
 		return NULL;
 	}
-	/* OpenSSL 3.0 gets ready for all that it knows, which takes longer than the rest. Where it
-	 * may not use one of these, as on a machine for FIPS, the default stays. */
-	(void)SSL_CTX_set1_groups_list(c, (char[]){"X25519:P-256:P-384"});
 	name_authorities(c, credentials_authorities(own));
 	SSL_CTX_set_verify(c, SSL_VERIFY_PEER, NULL);
 	SSL_CTX_set_cert_verify_callback(c, accept_any, NULL);

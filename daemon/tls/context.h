@@ -11,6 +11,9 @@
  * credentials_load() took, and its queue of errors says why. */
 SSL_CTX *tls_context_new(const struct credentials *own);
 
+/* Sets the ciphers and groups (policy.c). False: OpenSSL refuses. */
+bool tls_policy_apply(SSL_CTX *c);
+
 /* The buffers that OpenSSL reads from and writes to. The owner of the connection fills and empties
  * them around each call. */
 struct tls_wire {

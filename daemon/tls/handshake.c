@@ -150,6 +150,6 @@ bool tls_handshake_end(struct tls_acceptor *a, struct tls_connection *c)
 	c->identity = i;
 	if (a->callbacks.principals != NULL)
 		principals_connect(a->callbacks.principals, i->principal, i->host,
-				   i->valid_until_unix_s);
+				   (struct principal_validity){i->valid_until_unix_s, i->life_s});
 	return true;
 }

@@ -41,6 +41,7 @@ struct client_identity *tls_connection_identity(struct tls_acceptor *a, struct t
 	}
 	i = client_identity_new(v.principal != NULL ? v.principal : "", c->address, v.refusal,
 				v.until_unix_s);
+	i->life_s = v.life_s;
 	client_verdict_release(&v);
 	return i;
 }
@@ -117,6 +118,7 @@ void tls_connections_census(struct tls_acceptor *a)
 	a->sweeps_since_census = 0;
 	DL_FOREACH(a->connections[CONNECTION_OPEN], c)
 		principals_census_add(t, c->identity->principal, c->identity->host,
-				      c->identity->valid_until_unix_s);
+				      (struct principal_validity){c->identity->valid_until_unix_s,
+								  c->identity->life_s});
 	principals_census_end(t);
 }

@@ -1,10 +1,6 @@
 #include "tls/ports.h"
 
-#include "base/address.h"
 #include "base/check.h"
-#include "base/clock.h"
-#include "support/log.h"
-#include "tls/certificates/verify.h"
 
 #include <openssl/crypto.h>
 #include <openssl/ssl.h>
@@ -26,11 +22,6 @@ bool tls_system_wants_newest(void)
 
 	SSL_CTX_free(c);
 	return wants;
-}
-
-static int64_t now_unix_s(void)
-{
-	return clock_wall_unix_ms() / 1000;
 }
 
 /* ---- reading them --------------------------------------------------------------------------- */
@@ -82,6 +73,7 @@ static enum error ports_open(const char *clients, const char *peers, bool is_ser
 	enum error e;
 
 	p->is_server_only = is_server_only;
+	CHECK(pthread_mutex_init(&p->health.lock, NULL) == 0);
 	for (int port = 0; port < 2; port++)
 		CHECK(pthread_mutex_init(&p->ports[port].lock, NULL) == 0);
 	e = open_port(p, TLS_CLIENTS, clients, ret_trouble);
@@ -119,7 +111,9 @@ void tls_ports_free(struct tls_ports *p)
 		free(p->ports[port].canary_notice);
 		credentials_unref(p->ports[port].newest);
 		pthread_mutex_destroy(&p->ports[port].lock);
+		free(p->health.addresses[port]);
 	}
+	pthread_mutex_destroy(&p->health.lock);
 	free(p);
 }
 
@@ -151,7 +145,7 @@ void tls_port_replace(struct tls_ports *p, enum tls_port port, struct credential
 	credentials_unref(before);
 }
 
-/* ---- what operators should know ------------------------------------------------------------- */
+/* ---- the canary ----------------------------------------------------------------------------- */
 
 void tls_port_set_canary_notice(struct tls_ports *p, enum tls_port port, const char *notice)
 {
@@ -172,126 +166,4 @@ char *tls_ports_canary_notice(struct tls_ports *p)
 		pthread_mutex_unlock(&p->ports[port].lock);
 	}
 	return notice;
-}
-
-bool tls_port_ends(struct tls_ports *p, enum tls_port port, int64_t *ret_left_s)
-{
-	struct credentials *c = tls_port_credentials(p, port);
-
-	if (c == NULL)
-		return false;
-	*ret_left_s = c->expires_unix_s - now_unix_s();
-	credentials_unref(c);
-	return true;
-}
-
-/* Each of the next functions returns NULL, or a sentence that the caller frees. Both credentials
- * may be NULL. */
-
-static char *clients_notice(const struct credentials *c, const char *clients_at)
-{
-	struct address a;
-
-	if (c == NULL || clients_at == NULL ||
-	    address_parse(bytes_of_text(clients_at), &a) != NULL || verify_own_host(c, a.host))
-		return NULL;
-	return mem_format("clients are sent to %s and will refuse this replica: its certificate in "
-			  "%s does not name %s",
-			  clients_at, c->directory, a.host);
-}
-
-static char *peers_notice(const struct credentials *c, struct replica_id self, const char *peers_at)
-{
-	char *refusal, *notice;
-	struct address a;
-
-	if (c == NULL || peers_at == NULL || address_parse(bytes_of_text(peers_at), &a) != NULL)
-		return NULL;
-	refusal = verify_own_as_peer(c, now_unix_s(), self, a.host);
-	if (refusal == NULL)
-		return NULL;
-	notice = mem_format("other replicas will refuse this one by its certificate in %s: %s",
-			    c->directory, refusal);
-	free(refusal);
-	return notice;
-}
-
-static char *age_notice(const struct credentials *clients, const struct credentials *peers)
-{
-	char *notice = clients != NULL ? credentials_age_notice(clients, now_unix_s(), "clients")
-				       : NULL;
-
-	if (notice == NULL && peers != NULL)
-		notice = credentials_age_notice(peers, now_unix_s(), "peers");
-	return notice;
-}
-
-char *tls_ports_age_notice(struct tls_ports *p)
-{
-	struct credentials *clients = tls_port_credentials(p, TLS_CLIENTS);
-	struct credentials *peers = tls_port_credentials(p, TLS_PEERS);
-	char *notice = age_notice(clients, peers);
-
-	credentials_unref(clients);
-	credentials_unref(peers);
-	return notice;
-}
-
-struct replica_id tls_ports_own_replica(struct tls_ports *p)
-{
-	struct credentials *peers = tls_port_credentials(p, TLS_PEERS);
-	const struct replica_id own = peers != NULL ? verify_own_replica(peers)
-						    : (struct replica_id){0};
-
-	credentials_unref(peers);
-	return own;
-}
-
-char *tls_ports_peer_notice(struct tls_ports *p, struct replica_id self, const char *peers_at)
-{
-	struct credentials *peers = tls_port_credentials(p, TLS_PEERS);
-	char *notice = peers_notice(peers, self, peers_at);
-
-	credentials_unref(peers);
-	return notice;
-}
-
-char *tls_ports_notice(struct tls_ports *p, struct replica_id self, const char *clients_at,
-		       const char *peers_at)
-{
-	struct credentials *clients = tls_port_credentials(p, TLS_CLIENTS);
-	struct credentials *peers = tls_port_credentials(p, TLS_PEERS);
-	char *notice = clients_notice(clients, clients_at);
-
-	if (notice == NULL)
-		notice = peers_notice(peers, self, peers_at);
-	if (notice == NULL)
-		notice = age_notice(clients, peers);
-	if (notice == NULL && clients != NULL)
-		notice = credentials_client_notice(clients);
-	credentials_unref(clients);
-	credentials_unref(peers);
-	return notice;
-}
-
-void tls_ports_review(struct tls_ports *p, struct replica_id self, struct bytes cell,
-		      const char *clients_at, const char *peers_at)
-{
-	struct credentials *clients = tls_port_credentials(p, TLS_CLIENTS);
-	struct credentials *peers = tls_port_credentials(p, TLS_PEERS);
-	char *notices[] = {
-		clients != NULL && peers != NULL ? credentials_pki_mistake(clients, peers, cell)
-						 : NULL,
-		clients_notice(clients, clients_at),
-		peers_notice(peers, self, peers_at),
-		clients != NULL ? credentials_client_notice(clients) : NULL,
-	};
-
-	for (size_t i = 0; i < sizeof(notices) / sizeof(notices[0]); i++) {
-		if (notices[i] != NULL)
-			log_warning("net: %s", notices[i]);
-		free(notices[i]);
-	}
-	credentials_unref(clients);
-	credentials_unref(peers);
 }

@@ -64,7 +64,8 @@ static struct credentials *read_again(struct reload_port *p, const struct creden
 	int64_t now_s = clock_wall_unix_ms() / 1000;
 	char *common, *trouble = NULL;
 
-	if (credentials_load_as(p->directory, p->now->is_server_only, &c, ret_trouble) != ERROR_OK)
+	if (credentials_are_current(p->now) ||
+	    credentials_load_as(p->directory, p->now->is_server_only, &c, ret_trouble) != ERROR_OK)
 		return NULL;
 	if (credentials_equal(c, p->now)) {
 		credentials_unref(c);
@@ -73,12 +74,13 @@ static struct credentials *read_again(struct reload_port *p, const struct creden
 	trouble = credentials_own_trouble(c, p->purpose[0] == 'p');
 	common = other_port != NULL ? credentials_common_authority(c, other_port) : NULL;
 	if (trouble != NULL)
-		*ret_trouble = mem_format("%s: %s", p->directory, trouble);
+		*ret_trouble = mem_format("%s/tls.crt: %s", p->directory, trouble);
 	else if (common != NULL)
-		*ret_trouble = mem_format("%s: clients and peers would share the authority \"%s\"",
-					  p->directory, common);
+		*ret_trouble =
+			mem_format("%s/ca.crt: clients and peers would share the authority \"%s\"",
+				   p->directory, common);
 	else if (c->expires_unix_s <= now_s && p->now->expires_unix_s > now_s)
-		*ret_trouble = mem_format("%s: the new certificate has expired already",
+		*ret_trouble = mem_format("%s/tls.crt: the new certificate has expired already",
 					  p->directory);
 	free(trouble);
 	free(common);
@@ -187,9 +189,23 @@ static void use(struct reload *r, enum tls_port port, struct credentials *c)
 	log_change(&r->ports[port], r->port_count == 2);
 }
 
+/* This reads no file, so it may hold the lock that keeps the target alive. */
+static void assess(struct reload *r, bool have_changed)
+{
+	const char *unusable[2];
+
+	for (int port = 0; port < 2; port++)
+		unusable[port] = r->ports[port].logged ? r->ports[port].trouble : NULL;
+	pthread_mutex_lock(&r->lock);
+	if (r->target != NULL)
+		tls_ports_assess(r->target, unusable, have_changed);
+	pthread_mutex_unlock(&r->lock);
+}
+
 static void *reload_main(void *argument)
 {
 	struct reload *r = argument;
+	bool have_changed = true;
 
 	do {
 		for (int port = 0; port < r->port_count; port++) {
@@ -200,10 +216,13 @@ static void *reload_main(void *argument)
 			log_trouble(p, trouble);
 			if (c != NULL)
 				use(r, port, c);
+			have_changed = have_changed || c != NULL;
 			warn_of_end(p);
 			if (!p->now->is_server_only)
 				check_canary(r, port);
 		}
+		assess(r, have_changed);
+		have_changed = false;
 	} while (wait_for_next(r));
 	reload_free(r);
 	return NULL;

@@ -84,8 +84,11 @@ char *credentials_self_test(const struct credentials *c)
 	ERR_clear_error();
 	client = SSL_CTX_new(TLS_client_method());
 	/* Clients have limits of their own for the length of a chain. */
-	if (client != NULL)
+	if (client != NULL) {
 		SSL_CTX_set_max_cert_list(client, (long)CREDENTIALS_FILE_MAX_BYTES);
+		/* The server may have to use groups that openssl.cnf forbids. */
+		(void)tls_policy_apply(client);
+	}
 	if (try_handexchange(tls_context_new(c), client)) {
 		ERR_clear_error();
 		return NULL;

@@ -83,7 +83,7 @@ enum error tls_server_open_web(const char *directory, struct tls_ports *shared,
 	return ERROR_OK;
 }
 
-int64_t tls_server_renew(struct tls_server *s)
+struct tls_expiry tls_server_renew(struct tls_server *s)
 {
 	struct credentials *newest = tls_port_credentials(s->ports, TLS_CLIENTS);
 
@@ -107,7 +107,8 @@ int64_t tls_server_renew(struct tls_server *s)
 	credentials_unref(s->credentials);
 	s->credentials = newest;
 	s->now_unix_s = clock_wall_unix_ms() / 1000;
-	return newest->expires_unix_s - s->now_unix_s;
+	return (struct tls_expiry){newest->expires_unix_s - s->now_unix_s,
+				   credentials_warning_s(newest)};
 }
 
 void tls_server_free(struct tls_server *s)
@@ -263,6 +264,16 @@ const char *tls_stream_principal(struct tls_stream *t, const char **ret_refusal)
 	}
 	*ret_refusal = v->refusal;
 	return v->principal;
+}
+
+bool tls_stream_has_certificate(const struct tls_stream *t)
+{
+	return SSL_get0_peer_certificate(t->ssl) != NULL;
+}
+
+int64_t tls_stream_left_s(const struct tls_stream *t)
+{
+	return t->until_unix_s - t->server->now_unix_s;
 }
 
 const char *tls_stream_trouble(const struct tls_stream *t)

@@ -15,6 +15,8 @@
  *   a limit for each client          enum client_limit, and its table in limits.c
  *   why a certificate is refused     certificates/verify.c, which has the sentences
  *   what is read from certificates   certificates/certificate.c
+ *   what operators are told          health.c
+ *   the ciphers and groups           policy.c
  *
  * A port without certificates speaks plaintext, and is not this layer's.
  */
@@ -66,10 +68,45 @@ const char *tls_port_directory(const struct tls_ports *p, enum tls_port port);
 /* Returns the newest credentials, with a reference that the caller gives up; NULL: plaintext. Any
  * thread. */
 struct credentials *tls_port_credentials(struct tls_ports *p, enum tls_port port);
-/* Returns the seconds until the certificates of a port end, below 0 afterwards; false: plaintext.
- */
-bool tls_port_ends(struct tls_ports *p, enum tls_port port, int64_t *ret_left_s);
 
+/* How near the end is, for people: 30 and 7 days before it, or less where the life is short. */
+enum credentials_age {
+	CREDENTIALS_FRESH,
+	CREDENTIALS_OLD,
+	CREDENTIALS_LAST_DAYS,
+	CREDENTIALS_EXPIRED
+};
+
+struct tls_expiry {
+	int64_t left_s;    /* until the own chain expires; below 0 afterwards */
+	int64_t warning_s; /* CREDENTIALS_LAST_DAYS begins when so little is left */
+};
+
+/* Each eight bytes identify a CA by its name and key. Empty: there are too many. */
+struct tls_authority_ids {
+	size_t size;
+	uint8_t bytes[1024];
+};
+
+/* One side accepts another if one of its `authorities` is among the other's `issuers`. */
+struct tls_trust {
+	struct tls_authority_ids issuers, authorities;
+};
+
+#define TLS_NOTICE_BYTES 768
+
+/* The texts are empty if all is well. The arrays are indexed by enum tls_port. */
+struct tls_health {
+	enum credentials_age age; /* of the port that is nearer to its end */
+	struct tls_expiry expiry[2];
+	/* Why new connections would fail, now or after a restart. */
+	char fault[2][TLS_NOTICE_BYTES];
+	char shared_root[TLS_NOTICE_BYTES]; /* a CA of clients can also certify peers */
+	struct tls_trust peer_trust;
+};
+
+/* Returns what the last reading of the directories has found. False: a port speaks plaintext. */
+bool tls_ports_health(struct tls_ports *p, struct tls_health *ret_health);
 /* Returns what to do about certificates that end soon; NULL: nothing. The caller frees it. */
 char *tls_ports_age_notice(struct tls_ports *p);
 /* Returns why a port's canary.crt is invalid, or NULL. The caller frees the message. */
@@ -84,7 +121,8 @@ char *tls_ports_peer_notice(struct tls_ports *p, struct replica_id self, const c
 /* Returns the replica that the certificate of the peers' port names; 0: it names none. */
 struct replica_id tls_ports_own_replica(struct tls_ports *p);
 /* Writes all such things to the log: others would refuse this replica, and their logs are
- * elsewhere. */
+ * elsewhere. Later readings of the directories check the same number and addresses. Call it
+ * at most once. */
 void tls_ports_review(struct tls_ports *p, struct replica_id self, struct bytes cell,
 		      const char *clients_at, const char *peers_at);
 
@@ -129,7 +167,8 @@ struct client_identity {
 	struct bytes host;      /* the address without its port, or the user on this machine */
 	const char *refusal;    /* a sentence for both ends; NULL: the client is served */
 	int64_t valid_until_unix_s;
-	char text[]; /* holds what the others point to, each with a NUL behind it */
+	int64_t life_s; /* as in struct principal_validity */
+	char text[];    /* holds what the others point to, each with a NUL behind it */
 };
 
 /* Makes a record. `principal` is "" for none, and `refusal` may be NULL. The caller owns the first
@@ -229,9 +268,8 @@ MUST_USE enum error tls_server_open_https(const char *directory, struct tls_serv
  * stream. Unless `shared` is NULL, the server borrows it instead of reading the directory. */
 MUST_USE enum error tls_server_open_web(const char *directory, struct tls_ports *shared,
 					struct tls_server **ret_server, char **ret_trouble);
-/* Takes the newest credentials and the time. Call it each second or more often. Returns the seconds
- * until the server's certificate expires. */
-int64_t tls_server_renew(struct tls_server *s);
+/* Takes the newest credentials and the time. Call it each second or more often. */
+struct tls_expiry tls_server_renew(struct tls_server *s);
 /* Its streams must be freed before. NULL is allowed. */
 void tls_server_free(struct tls_server *s);
 
@@ -262,6 +300,10 @@ const char *tls_stream_subject(const struct tls_stream *t);
 /* For the web port, after the handshake: returns the principal that the client port would see now,
  * or NULL with the reason. Both are valid until the next tls_server_renew(). */
 const char *tls_stream_principal(struct tls_stream *t, const char **ret_refusal);
+/* After that: returns whether the client has presented a certificate at all, and for how many more
+ * seconds it is accepted. */
+bool tls_stream_has_certificate(const struct tls_stream *t);
+int64_t tls_stream_left_s(const struct tls_stream *t);
 /* Returns why the stream has failed. */
 const char *tls_stream_trouble(const struct tls_stream *t);
 

@@ -1,6 +1,7 @@
 #include "web/https.h"
 
 #include <errno.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -13,6 +14,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/os/place.h"
+#include "support/log.h"
 
 #define PIECE_BYTES ((size_t)16 << 10)
 /* Holds an encrypted piece, or a handshake with the largest tls.crt and ca.crt. */
@@ -25,6 +27,7 @@
 /* The polling interval while a request waits for a review, or a new connection for room. */
 #define RETRY_MS 20
 #define IDLE_MS 1000
+#define LOG_INTERVAL_NS (60 * NS_PER_S)
 
 static const char plaintext_response[] =
 	"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n"
@@ -53,7 +56,8 @@ struct https {
 	int stop; /* an eventfd */
 	int listeners[NAMES_PLACES_MAX];
 	size_t listener_count, count;
-	int64_t accept_again_ns;
+	int64_t accept_again_ns, log_again_ns;
+	uint64_t rejected;
 	struct relay relays[WEB_CONNECTIONS_MAX];
 };
 
@@ -70,16 +74,66 @@ static struct https_caller relay_caller(struct https *h, struct relay *r)
 	return c;
 }
 
-struct https_caller https_caller(struct https *h, struct MHD_Connection *connection)
+static struct relay *relay_of(struct https *h, struct MHD_Connection *connection)
 {
 	const union MHD_ConnectionInfo *info =
 		MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
 
 	for (size_t i = 0; info != NULL && i < h->count; i++) {
 		if (h->relays[i].http == info->connect_fd)
-			return relay_caller(h, &h->relays[i]);
+			return &h->relays[i];
 	}
-	return (struct https_caller){VIEWER_DENIED, NULL, "the connection is closed", -1};
+	return NULL;
+}
+
+struct https_caller https_caller(struct https *h, struct MHD_Connection *connection)
+{
+	struct relay *r = relay_of(h, connection);
+
+	return r != NULL
+		       ? relay_caller(h, r)
+		       : (struct https_caller){VIEWER_DENIED, NULL, "the connection is closed", -1};
+}
+
+static void note_rejection(struct https *h, const struct relay *r, const char *refusal)
+{
+	char host[NI_MAXHOST] = "an unknown address";
+
+	h->rejected++;
+	if (clock_now_ns() < h->log_again_ns)
+		return;
+	h->log_again_ns = clock_now_ns() + LOG_INTERVAL_NS;
+	(void)getnameinfo((const struct sockaddr *)&r->address.address, r->address.size, host,
+			  sizeof(host), NULL, 0, NI_NUMERICHOST);
+	log_warning("web: closing the connection from %s: %s (logged at most once a minute)", host,
+		    refusal);
+}
+
+bool https_should_close(struct MHD_Connection *connection)
+{
+	const union MHD_ConnectionInfo *info =
+		MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+	struct https *h = info != NULL ? info->socket_context : NULL;
+	struct relay *r = h != NULL ? relay_of(h, connection) : NULL;
+	const char *refusal;
+
+	if (r == NULL || !tls_stream_has_certificate(r->stream))
+		return false;
+	if (tls_stream_principal(r->stream, &refusal) != NULL)
+		return tls_stream_left_s(r->stream) <= WEB_CONNECTION_TIMEOUT_S;
+	note_rejection(h, r, refusal);
+	return true;
+}
+
+uint64_t https_rejected(const struct https *h)
+{
+	return h->rejected;
+}
+
+static void connection_notify(void *h, struct MHD_Connection *connection, void **socket_context,
+			      enum MHD_ConnectionNotificationCode code)
+{
+	*socket_context = h;
 }
 
 char *https_refusal(const struct https_caller *caller, const char *cell)
@@ -348,7 +402,9 @@ int https_start(struct https *h, MHD_AccessHandlerCallback handler, void *contex
 	h->daemon = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL,
 				     handler, context, MHD_OPTION_CONNECTION_LIMIT,
 				     2u * WEB_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
-				     (unsigned)WEB_CONNECTION_TIMEOUT_S, MHD_OPTION_END);
+				     (unsigned)WEB_CONNECTION_TIMEOUT_S,
+				     MHD_OPTION_NOTIFY_CONNECTION, connection_notify, h,
+				     MHD_OPTION_END);
 	if (h->daemon == NULL)
 		return errno != 0 ? errno : EAGAIN;
 	code = pthread_create(&h->thread, NULL, https_main, h);

@@ -42,6 +42,11 @@ struct https_caller {
 
 /* Identifies the sender of a request. Only the handler may call it. */
 struct https_caller https_caller(struct https *h, struct MHD_Connection *connection);
+/* Returns whether the response must end the connection, because its certificate is rejected, or
+ * could expire before the next request. The client then reconnects, and loads its renewed files.
+ * Only a handler may call this function and the next. This one also works without TLS. */
+bool https_should_close(struct MHD_Connection *connection);
+uint64_t https_rejected(const struct https *h);
 /* Returns the response for a caller that is not allowed. The result must be freed. */
 char *https_refusal(const struct https_caller *caller, const char *cell);
 

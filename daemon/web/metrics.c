@@ -263,9 +263,17 @@ static unsigned count_open_files(void)
 	return count > 3 ? count - 3 : 0; /* ".", "..", and the one for this directory */
 }
 
+static void add_ports(struct buffer *b, const char *name, int64_t clients, int64_t peers)
+{
+	add(b, "chubby_%s{port=\"clients\"} %lld\n", name, (long long)clients);
+	add(b, "chubby_%s{port=\"peers\"} %lld\n", name, (long long)peers);
+}
+
 /* Manual: Disk, files, certificates. */
 static void add_storage(const struct web_snapshot *s, struct buffer *b)
 {
+	const struct web_certificate *clients = &s->certificates[TLS_CLIENTS];
+	const struct web_certificate *peers = &s->certificates[TLS_PEERS];
 	const char *name;
 
 	gauge(b, "usage_bytes", "Size of the cell's state, as it counts toward the capacity.",
@@ -282,10 +290,21 @@ static void add_storage(const struct web_snapshot *s, struct buffer *b)
 	if (!s->encrypted)
 		return;
 	name = begin_gauge(b, "certificate_expires_seconds",
-			   "Time until the certificate expires. The `port` label is `clients` or "
-			   "`peers`. Exported only with TLS.");
-	add(b, "chubby_%s{port=\"clients\"} %lld\n", name, (long long)s->client_certificate_left_s);
-	add(b, "chubby_%s{port=\"peers\"} %lld\n", name, (long long)s->peer_certificate_left_s);
+			   "Time until the certificate, or a CA in its chain, expires. The `port` "
+			   "label is `clients` or `peers`. Exported only with TLS, like the next "
+			   "three.");
+	add_ports(b, name, clients->expiry.left_s, peers->expiry.left_s);
+	name = begin_gauge(b, "certificate_warning_seconds",
+			   "The remaining time below which that expiry is urgent: seven days, or a "
+			   "twelfth of the certificate's lifetime if that is less.");
+	add_ports(b, name, clients->expiry.warning_s, peers->expiry.warning_s);
+	name = begin_gauge(b, "certificate_unusable",
+			   "1 if the port's certificate files would [fail on a new "
+			   "connection](security.md#check-a-renewal) or after a restart.");
+	add_ports(b, name, clients->is_unusable, peers->is_unusable);
+	counter(b, "web_certificates_rejected_total",
+		"Connections that the web port has closed because it rejected their certificate.",
+		s->certificates_rejected);
 }
 
 /* These values are read on the web's thread, so a file system that hangs does not block the

@@ -60,8 +60,11 @@ static bool add_certificates(const struct web_snapshot *s, struct buffer *b)
 		return json_add(b, "\"certificates\":null,");
 	return json_add(b,
 			"\"certificates\":{\"client_left_s\":%" PRId64 ",\"peer_left_s\":%" PRId64
-			"},",
-			s->client_certificate_left_s, s->peer_certificate_left_s);
+			",\"client_warning_s\":%" PRId64 ",\"peer_warning_s\":%" PRId64 "},",
+			s->certificates[TLS_CLIENTS].expiry.left_s,
+			s->certificates[TLS_PEERS].expiry.left_s,
+			s->certificates[TLS_CLIENTS].expiry.warning_s,
+			s->certificates[TLS_PEERS].expiry.warning_s);
 }
 
 static bool add_backup(const struct web_snapshot *s, struct buffer *b)

@@ -77,6 +77,8 @@ static enum MHD_Result respond_bytes(struct MHD_Connection *connection, unsigned
 	MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, type);
 	for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
 		MHD_add_response_header(response, headers[i][0], headers[i][1]);
+	if (https_should_close(connection))
+		MHD_add_response_header(response, MHD_HTTP_HEADER_CONNECTION, "close");
 	result = MHD_queue_response(connection, status, response);
 	MHD_destroy_response(response);
 	return result;
@@ -436,6 +438,7 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 		return health_check(connection, &s, NULL);
 	if (caller.access != VIEWER_ALLOWED)
 		return refuse_caller(connection, &caller, s.cell);
+	s.certificates_rejected = w->https != NULL ? https_rejected(w->https) : 0;
 	if (strcmp(url, "/metrics") == 0)
 		return metrics(connection, &s);
 	if (w->metrics_only)

@@ -31,6 +31,7 @@
 #include "base/ids.h"
 #include "principals/principals.h"
 #include "web/metrics.h"
+#include "tls/tls.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -104,7 +105,11 @@ struct web_snapshot {
 	bool backup_failing;    /* the latest attempt failed */
 	uint64_t applied_entries;
 	bool encrypted;
-	int64_t client_certificate_left_s, peer_certificate_left_s; /* time until they expire */
+	struct web_certificate {
+		struct tls_expiry expiry;
+		bool is_unusable;
+	} certificates[2];              /* by enum tls_port */
+	uint64_t certificates_rejected; /* by the web port, which fills this in */
 	/* Clock_now_ns() at that moment. */
 	int64_t published_ns;
 

@@ -190,15 +190,27 @@ groups:
           runbook: docs/alerts.md#chubbyclockrunsaway
 
       - alert: ChubbyCertificateEnds
+        # The daemon shortens the seven days for short-lived certificates, except in 0.7.0 and older.
         expr: >-
-          (chubby_certificate_expires_seconds
-           or label_replace(chubby_gateway_certificate_expires_seconds, "port", "zookeeper", "", ""))
-          < 7 * 86400
+          (chubby_certificate_expires_seconds < 7 * 86400
+           unless chubby_certificate_expires_seconds >= chubby_certificate_warning_seconds)
+          or label_replace(chubby_gateway_certificate_expires_seconds < 7 * 86400
+           unless chubby_gateway_certificate_expires_seconds >= chubby_gateway_certificate_warning_seconds,
+           "port", "zookeeper", "", "")
         labels: {severity: page}
         annotations:
           summary: "The certificate of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}."
           action: "Replace it by a new one. No restart is needed."
           runbook: docs/alerts.md#chubbycertificateends
+
+      - alert: ChubbyCertificateUnusable
+        expr: chubby_certificate_unusable == 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "The certificate files of {{ $labels.instance }} for {{ $labels.port }} would fail on a new connection or after a restart."
+          action: "Run `chubby doctor`, which names the file and the cause. Restart no replica before the repair."
+          runbook: docs/alerts.md#chubbycertificateunusable
 
       - alert: ChubbyClientCertificateExpires
         # A replica names the client only within its setting `client-expiry-warning`. The window

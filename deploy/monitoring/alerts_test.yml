@@ -388,6 +388,22 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyCertificateEnds"}', value: 1}]
+  - name: of two certificates for a day, one was not renewed, and one was renewed wrongly
+    interval: 30s
+    input_series:
+      - {series: 'chubby_certificate_expires_seconds{job="chubby",cell="c",instance="1",port="peers"}', values: '30000x20'}
+      - {series: 'chubby_certificate_warning_seconds{job="chubby",cell="c",instance="1",port="peers"}', values: '7200x20'}
+      - {series: 'chubby_certificate_unusable{job="chubby",cell="c",instance="1",port="peers"}', values: '1x20'}
+      - {series: 'chubby_certificate_expires_seconds{job="chubby",cell="c",instance="1",port="clients"}', values: '7000x20'}
+      - {series: 'chubby_certificate_warning_seconds{job="chubby",cell="c",instance="1",port="clients"}', values: '7200x20'}
+      - {series: 'chubby_gateway_certificate_expires_seconds{job="chubby-gateway",cell="c",instance="g"}', values: '30000x20'}
+      - {series: 'chubby_gateway_certificate_warning_seconds{job="chubby-gateway",cell="c",instance="g"}', values: '7200x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname, port) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="ChubbyCertificateEnds",port="clients"}', value: 1}
+          - {labels: '{alertname="ChubbyCertificateUnusable",port="peers"}', value: 1}
   - name: a certificate authority was replaced
     interval: 30s
     input_series:

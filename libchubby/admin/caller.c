@@ -12,6 +12,7 @@ struct caller {
 	struct transport_user *user;
 	pthread_mutex_t mutex; /* held by the thread that makes a call */
 	uint64_t last_question;
+	bool was_accepted; /* the server's last answer was no refusal of the certificate */
 	_Atomic enum shortage shortage;
 };
 
@@ -42,6 +43,17 @@ void caller_free(struct caller *c)
 	free(c);
 }
 
+static bool ask(struct caller *c, const struct request *r, int64_t timeout_ns,
+		struct transport_event *ev)
+{
+	if (!transport_ask(c->user, c->address, 0, ++c->last_question, r, timeout_ns))
+		return false;
+	do
+		transport_next(c->transport, TIME_NEVER, ev); /* the question has a deadline */
+	while (ev->kind != TRANSPORT_ANSWER);
+	return true;
+}
+
 enum error caller_call(struct caller *c, const struct request *r, int64_t timeout_ns,
 		       struct arena *arena, struct reply *ret_reply)
 {
@@ -50,9 +62,15 @@ enum error caller_call(struct caller *c, const struct request *r, int64_t timeou
 
 	pthread_mutex_lock(&c->mutex);
 	transport_enter(c->transport);
-	asked = transport_ask(c->user, c->address, 0, ++c->last_question, r, timeout_ns);
-	while (asked && ev.kind != TRANSPORT_ANSWER)
-		transport_next(c->transport, TIME_NEVER, &ev); /* the question has a deadline */
+	asked = ask(c, r, timeout_ns, &ev);
+	/* The connection's certificate has expired or lost its CA, so the request had no effect. The
+	 * transport now makes a new connection, for which it reads the files again. */
+	if (ev.answered && ev.reply.error == ERROR_UNAUTHENTICATED && c->was_accepted) {
+		arena_release(&ev.arena);
+		asked = ask(c, r, timeout_ns, &ev);
+	}
+	if (ev.answered)
+		c->was_accepted = ev.reply.error != ERROR_UNAUTHENTICATED;
 	transport_leave(c->transport);
 	c->shortage = ev.shortage;
 	pthread_mutex_unlock(&c->mutex);

@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/formats/pem.h"
+#include "base/formats/tls_groups.h"
 #include "transport/descriptors.h"
 
 #define FILE_MAX_BYTES ((size_t)4 << 20)
@@ -220,23 +221,47 @@ static enum taken authorities_take(SSL_CTX *context, const struct buffer *text)
 	return count > 0 ? TAKEN : b != NULL ? TAKEN_NOTHING : TAKEN_REFUSED;
 }
 
+/* Keeps the groups that openssl.cnf allows. This costs a key, so it is skipped without a policy. */
+static void groups_restrict(SSL_CTX *context, char groups[sizeof(TLS_GROUPS)])
+{
+	SSL *probe = openssl.SSL_CTX_config(context, "system_default") == 1
+			     ? openssl.SSL_new(context)
+			     : NULL;
+	BIO *wire = probe != NULL ? openssl.BIO_new(openssl.BIO_s_mem()) : NULL;
+
+	if (wire != NULL) {
+		uint8_t *hello = mem_alloc(TLS_HELLO_MAX_BYTES);
+		int size;
+
+		openssl.SSL_set_bio(probe, openssl.BIO_new_mem_buf("", 0), wire);
+		openssl.SSL_set_connect_state(probe);
+		(void)openssl.SSL_do_handshake(probe);
+		size = openssl.BIO_read(wire, hello, TLS_HELLO_MAX_BYTES);
+		(void)tls_groups_offered((struct bytes){hello, size > 0 ? (size_t)size : 0},
+					 groups);
+		free(hello);
+	}
+	openssl.SSL_free(probe);
+}
+
 /* Makes a context; NULL: OpenSSL refuses. */
 static SSL_CTX *context_new(void)
 {
-	static char groups[] = "X25519:P-256:P-384";
+	char groups[] = TLS_GROUPS;
 	static const unsigned char protocols[] = {2, 'h', '2'};
 	SSL_CTX *context = openssl.SSL_CTX_new(openssl.TLS_client_method());
 
 	if (context == NULL)
 		return NULL;
+	groups_restrict(context, groups);
 	/* The system's policy may want a newer version. */
 	if (openssl.SSL_CTX_ctrl(context, SSL_CTRL_GET_MIN_PROTO_VERSION, 0, NULL) < TLS1_2_VERSION)
 		(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_SET_MIN_PROTO_VERSION, TLS1_2_VERSION,
 					   NULL);
 	(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_MODE, SSL_MODE_RELEASE_BUFFERS, NULL);
 	/* By default OpenSSL 3.0 prepares groups that no server uses, which takes longer than
-	 * the rest of a handshake. If the system forbids one of these groups, as on a machine
-	 * for FIPS, the default stays. */
+	 * the rest of a handshake. If it lacks one of these groups, as on a machine for FIPS, the
+	 * default stays. */
 	(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_SET_GROUPS_LIST, 0, groups);
 	(void)openssl.SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
 	if (openssl.SSL_CTX_set_alpn_protos(context, protocols, sizeof(protocols)) == 0)

@@ -36,6 +36,8 @@
 	X(BIO_meth_set_write)                                                                      \
 	X(BIO_new)                                                                                 \
 	X(BIO_new_mem_buf)                                                                         \
+	X(BIO_read)                                                                                \
+	X(BIO_s_mem)                                                                               \
 	X(BIO_set_data)                                                                            \
 	X(BIO_set_flags)                                                                           \
 	X(BIO_set_init)                                                                            \
@@ -53,6 +55,7 @@
 	X(PEM_read_bio_PrivateKey)                                                                 \
 	X(PEM_read_bio_X509)                                                                       \
 	X(SSL_CTX_check_private_key)                                                               \
+	X(SSL_CTX_config)                                                                          \
 	X(SSL_CTX_ctrl)                                                                            \
 	X(SSL_CTX_free)                                                                            \
 	X(SSL_CTX_get_cert_store)                                                                  \

@@ -343,6 +343,15 @@ struct wire_principal {
 	bool is_expiring, is_refused;
 };
 
+/* See the fields of StatusReply. */
+#define WIRE_AUTHORITY_ID_BYTES 8
+#define WIRE_AUTHORITY_IDS_MAX_BYTES 1024
+struct wire_certificates {
+	bool are_judged, are_old, are_due;
+	struct bytes client_fault, peer_fault, shared_root;
+	struct bytes peer_issuers, peer_authorities;
+};
+
 /* Describes the connected client of a replica whose certificate expires first. */
 struct wire_expiring_client {
 	struct bytes principal, host;
@@ -999,6 +1008,7 @@ struct reply {
 			struct wire_expiring_client expiring_client;
 			const struct wire_principal *principals;
 			uint32_t principal_count, principals_refused, principals_expiring;
+			struct wire_certificates certificates;
 			bool no_backup_schedule;
 			bool status_page_open;   /* to other machines */
 			struct bytes listens_at; /* for other replicas; empty: not told */

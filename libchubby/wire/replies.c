@@ -288,6 +288,19 @@ static const struct field status_rows[] = {
 		 &wire_principal, WIRE_PRINCIPALS_MAX),
 	U32(StatusReply, principals_refused, reply, status.principals_refused),
 	U32(StatusReply, principals_expiring, reply, status.principals_expiring),
+	BOOL(StatusReply, certificates_judged, reply, status.certificates.are_judged),
+	BOOL(StatusReply, certificates_old, reply, status.certificates.are_old),
+	BOOL(StatusReply, certificates_due, reply, status.certificates.are_due),
+	SHOWN(StatusReply, client_certificate_fault, reply, status.certificates.client_fault,
+	      WIRE_TEXT_MAX_BYTES),
+	SHOWN(StatusReply, peer_certificate_fault, reply, status.certificates.peer_fault,
+	      WIRE_TEXT_MAX_BYTES),
+	SHOWN(StatusReply, shared_root, reply, status.certificates.shared_root,
+	      WIRE_TEXT_MAX_BYTES),
+	BYTES(StatusReply, peer_issuers, reply, status.certificates.peer_issuers,
+	      WIRE_AUTHORITY_IDS_MAX_BYTES),
+	BYTES(StatusReply, peer_authorities, reply, status.certificates.peer_authorities,
+	      WIRE_AUTHORITY_IDS_MAX_BYTES),
 };
 
 static const struct field list_locks_rows[] = {

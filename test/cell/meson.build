@@ -254,6 +254,7 @@ cell_tests = [
   ['watch',            'cell',    300, 'watchers'],
   ['web',              'nightly', 360, ''],
   ['web_tls',          'cell',    240, ''],
+  ['renewal',          'cell',    600, ''],
   ['web_views',        'cell',    180, ''],
   ['web_views-long',   'soak',    900, 'bench_fill holder', 'web_views one_lock_among_100000'],
   ['wrapper',          'cell',    180, 'told'],

@@ -4,6 +4,9 @@
  *
  * Its invariants and the cell's hold, whatever comes out can be written, and each call is answered
  * once: the last of them when there has been a master for long enough.
+ *
+ * If the first byte says so, the cell has ACLs, and each request names its principal. No reply to
+ * the stranger may then name a secret lock or its owner, whatever cursor it sends.
  */
 #include "cell_help.h"
 
@@ -14,6 +17,12 @@
 #define LOG_MAX 256
 #define STEPS_MAX 300
 #define KNOWN 4 /* sessions, handles, sequencers that clients remember */
+
+static const char *const principals[] = {"spiffe://local/administrator/a",
+					 "spiffe://local/client/b"};
+#define STRANGER 1
+#define SECRET "classified"
+#define KEYS 700 /* A search of these needs several pages. */
 
 enum call_state { CALL_NONE, CALL_OPEN, CALL_ANSWERED, CALL_GONE };
 
@@ -31,7 +40,10 @@ struct world {
 	struct buffer log[LOG_MAX]; /* a ring: what is proposed and not applied */
 	enum call_state calls[CALLS_MAX];
 	uint64_t streams[CALLS_MAX]; /* of the calls */
+	bool is_strangers[CALLS_MAX];
 	uint32_t call_count;
+	bool has_acls, has_changed_acls; /* the administrator may have, by any other request */
+	struct text cursor;              /* the latest one of any search */
 	struct session_id sessions[KNOWN];
 	struct text handles[KNOWN], sequencers[KNOWN];
 	uint32_t session_count, handle_count, sequencer_count;
@@ -63,6 +75,10 @@ static void learn(struct world *w, const struct reply *r)
 		remember(&w->sequencers[w->sequencer_count++ % KNOWN], r->acquire.grant.sequencer);
 	if (r->kind == MESSAGE_ACQUIRE && r->acquire.ticket != 0)
 		w->ticket = r->acquire.ticket;
+	if (r->kind == MESSAGE_LIST_LOCKS && r->list_locks.next_cursor.size > 0)
+		remember(&w->cursor, r->list_locks.next_cursor);
+	if (r->kind == MESSAGE_HISTORY && r->history.next_cursor.size > 0)
+		remember(&w->cursor, r->history.next_cursor);
 	if (r->kind == MESSAGE_VISIT && r->visit.guest != 0) {
 		w->guest = (struct wire_guest){.guest = r->visit.guest, .visit = r->revision};
 		w->ordinal = 0;
@@ -92,6 +108,9 @@ static void take_replies(struct world *w, const struct master_output *out)
 		CHECK(n > 0 && n <= w->call_count && w->calls[n - 1] == CALL_OPEN);
 		w->calls[n - 1] = CALL_ANSWERED;
 		check_written(w, n, &out->replies[i].reply);
+		if (w->is_strangers[n - 1] && out->replies[i].reply.error == ERROR_OK)
+			CHECK(w->out.size == 0 ||
+			      memmem(w->out.data, w->out.size, SECRET, strlen(SECRET)) == NULL);
 		learn(w, &out->replies[i].reply);
 	}
 	for (uint32_t i = 0; i < out->push_count; i++)
@@ -221,6 +240,17 @@ static void fill_in_guest(struct world *w, struct request *r)
 	}
 }
 
+/* Continues a search, even another caller's or one of another kind. */
+static void fill_in_cursor(const struct world *w, struct request *r)
+{
+	const struct bytes cursor = {w->cursor.bytes, w->cursor.size};
+
+	if (r->kind == MESSAGE_LIST_LOCKS)
+		r->list_locks.cursor = cursor;
+	if (r->kind == MESSAGE_HISTORY)
+		r->history.cursor = cursor;
+}
+
 /* What a client that is in its right mind would fill in, where the choice says so. */
 static void fill_in(struct world *w, struct feed *f, uint8_t choice, struct request *r)
 {
@@ -238,6 +268,8 @@ static void fill_in(struct world *w, struct feed *f, uint8_t choice, struct requ
 		r->wait.ticket = w->ticket;
 	if (choice & 32 && r->kind == MESSAGE_CHECK_SEQUENCER)
 		r->check_sequencer.sequencer = known(w->sequencers, f);
+	if (choice & 32)
+		fill_in_cursor(w, r);
 	if (choice & 64)
 		r->epoch = cell_meta(w->cell)->epoch;
 	if (choice & 128)
@@ -253,6 +285,12 @@ static void fill_in(struct world *w, struct feed *f, uint8_t choice, struct requ
 		r->open.read = r->open.write = r->open.change_acl = true;
 		r->open.create = WIRE_CREATE_MAY;
 	}
+}
+
+static bool is_inspection(enum message_kind kind)
+{
+	return kind == MESSAGE_LIST_LOCKS || kind == MESSAGE_HISTORY ||
+	       kind == MESSAGE_CONTENDERS || kind == MESSAGE_LIST_SESSIONS;
 }
 
 static void request(struct world *w, struct feed *f)
@@ -271,6 +309,12 @@ static void request(struct world *w, struct feed *f)
 	if (wire_decode_request(kind, feed_run(f), &arena, &r, &trouble) != ERROR_OK)
 		r = (struct request){.kind = kind};
 	fill_in(w, f, choice, &r);
+	if (w->has_acls) {
+		r.principal = bytes_of_text(principals[stream % 2]);
+		w->is_strangers[w->call_count] = stream % 2 == STRANGER && is_inspection(kind) &&
+						 !w->has_changed_acls;
+		w->has_changed_acls |= !is_inspection(kind) && stream % 2 != STRANGER;
+	}
 	w->calls[w->call_count] = CALL_OPEN;
 	w->streams[w->call_count++] = stream;
 	master_request(w->master, &w->at, (struct call_id){w->call_count},
@@ -363,17 +407,65 @@ static void come_to_rest(struct world *w)
 	check_cell(w->cell);
 }
 
+static struct result apply_now(struct world *w, struct entry e)
+{
+	struct outcome o;
+
+	cell_apply(w->cell, &e, &o);
+	CHECK(o.result.error == ERROR_OK);
+	return o.result;
+}
+
+/* Every third lock is secret. Each has a past hold and a present one. */
+static void populate(struct world *w)
+{
+	const struct session_id s =
+		apply_now(w,
+			  (struct entry){.kind = ENTRY_SESSION_CREATE,
+					 .session_create.principal = bytes_of_text(principals[0])})
+			.session;
+
+	for (uint64_t i = 0; i < KEYS; i++) {
+		struct entry e = {.kind = ENTRY_NODE_CREATE,
+				  .session = s,
+				  .node_create.kind = NODE_FILE};
+		const bool is_secret = i % 3 == 0;
+		char path[CELL_NAME_MAX_BYTES];
+
+		snprintf(path, sizeof(path), "/%s%0100d", is_secret ? SECRET : "open", (int)i);
+		e.node_create.path = bytes_of_text(path);
+		for (int k = 0; is_secret && k < CELL_ACL_NAMES; k++)
+			e.node_create.acl[k] = bytes_of_text("nobody");
+		e = (struct entry){.kind = ENTRY_ACQUIRE,
+				   .session = s,
+				   .acquire = {.instance = apply_now(w, e).instance,
+					       .handle = {i + 1},
+					       .mode = LOCK_EXCLUSIVE,
+					       .owner = bytes_of_text(is_secret ? SECRET : "")}};
+		apply_now(w, e);
+		apply_now(w, (struct entry){.kind = ENTRY_RELEASE,
+					    .session = s,
+					    .release = {e.acquire.instance, e.acquire.handle}});
+		apply_now(w, e);
+	}
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct feed f = {data, size};
 	struct world *w = mem_zalloc(sizeof(*w));
 	struct master_config config = {.self = {1}, .access = {.open = true}, .server_count = 2};
+	const uint32_t variant = feed_below(&f, 4);
 
-	config.stretch_sessions = feed_below(&f, 2) * 3;
+	config.stretch_sessions = variant % 2 * 3;
+	w->has_acls = variant >= 2;
+	config.access.open = !w->has_acls;
 	config.servers[0] = (struct master_server){{1}, bytes_of_text("127.0.0.1:7401")};
 	config.servers[1] = (struct master_server){{2}, bytes_of_text("127.0.0.1:7402")};
 	buffer_init(&w->out, 4 * WIRE_MESSAGE_MAX_BYTES);
 	w->cell = cell_of_genesis();
+	if (w->has_acls)
+		populate(w);
 	w->master = master_new(&config, w->cell);
 	w->at.now_ns = 1000 * NS_PER_S;
 	begin(w);

@@ -302,6 +302,34 @@ static void write_offers(void)
 	buffer_release(&b);
 }
 
+/* In a cell with ACLs, a stranger and the administrator page through each kind of search. */
+static void write_searches(void)
+{
+	const struct bytes root = bytes_of_text("/ls/local");
+	const struct request searches[] = {
+		{.kind = MESSAGE_LIST_LOCKS, .list_locks = {.path = root, .summary = true}},
+		{.kind = MESSAGE_LIST_LOCKS, .list_locks = {.path = root, .session = {2}}},
+		{.kind = MESSAGE_LIST_LOCKS, .list_locks = {.path = root, .all = true}},
+		{.kind = MESSAGE_HISTORY, .history = {.path = root, .recursive = true}},
+	};
+	struct buffer b, body;
+
+	buffer_init(&b, 4096);
+	buffer_init(&body, 1024);
+	PUT(&b, 2);
+	for (size_t i = 0; i < sizeof(searches) / sizeof(searches[0]); i++) {
+		buffer_clear(&body);
+		CHECK(wire_encode_request(&searches[i], &body) == ERROR_OK);
+		for (unsigned page = 0; page < 4; page++) {
+			put_request(&b, searches[i].kind, page == 0 ? 0 : 32, page != 2,
+				    buffer_view(&body));
+		}
+	}
+	write_buffer("master", "searches", &b);
+	buffer_release(&body);
+	buffer_release(&b);
+}
+
 /* Two sessions, one lock; a holder, a waiter, a failover, and a client that goes. */
 static void write_master(void)
 {
@@ -386,6 +414,7 @@ void seed_machines(void)
 	write_paxos();
 	write_session();
 	write_master();
+	write_searches();
 	write_claims();
 	write_offers();
 	write_gateway();

@@ -30,8 +30,8 @@ class Prometheus:
             adapt(re.sub(r"(?m)^( +for:) .*", rf"\1 {for_s}s", rules)), "utf-8")
         job: dict[str, Any] = {"job_name": "chubby", "static_configs": [{
             "targets": [c.web_at(i) for i in c.first_machines()], "labels": {"cell": "local"}}]}
-        if c.production:
-            tls = c.tls_of("observer")
+        if "--tls-web" in c.common_options():
+            tls = c.tls_of("observer" if c.production else "administrator")
             job.update(scheme="https", tls_config={
                 "ca_file": f"{tls}/ca.crt", "cert_file": f"{tls}/tls.crt",
                 "key_file": f"{tls}/tls.key"})

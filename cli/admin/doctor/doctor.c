@@ -198,9 +198,12 @@ static void look_at_members(const struct diagnosis *p, struct findings *f)
 			     "check the route from this machine, or list an address that works in "
 			     "--servers; if the replica has just failed, ask again",
 			     "replica %" PRIu32
-			     " at %.*s does not answer here, although replica %" PRIu32 " hears it",
+			     " at %.*s does not answer here, although replica %" PRIu32
+			     " hears it%s%.*s",
 			     s->id.n, (int)s->address.size, (const char *)s->address.data,
-			     known->status.replica.n);
+			     known->status.replica.n, s->trouble.size > 0 ? "; it reports: " : "",
+			     (int)s->trouble.size,
+			     s->trouble.size > 0 ? (const char *)s->trouble.data : "");
 		else if (answer_of(p, s->id) == NULL)
 			find(f, VERDICT_WRONG, "replicas",
 			     p->there >= majority_of(p)
@@ -415,18 +418,40 @@ static void look_at_files(const struct diagnosis *p, const struct asked *a, stru
 		     "replica %" PRIu32 " may open %" PRIu32, id, most);
 }
 
+static void look_at_chains(const struct diagnosis *p, const struct asked *a, struct findings *f)
+{
+	const struct wire_certificates *c = &a->reply.status.certificates;
+	const struct bytes faults[] = {c->client_fault, c->shared_root};
+	char *peer_fault = status_peer_fault_of(p->asked, p->count, a);
+
+	if (peer_fault != NULL)
+		find(f, VERDICT_WRONG, "certificates",
+		     "repair the files before any replica restarts: they are loaded automatically",
+		     "%s", peer_fault);
+	free(peer_fault);
+	for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
+		if (faults[i].size > 0)
+			find(f, VERDICT_WRONG, "certificates",
+			     "repair the files: the replica loads them without a restart",
+			     "replica %" PRIu32 ": %.*s", a->reply.status.replica.n,
+			     (int)faults[i].size, (const char *)faults[i].data);
+	}
+}
+
 static void look_at_certificate(const struct diagnosis *p, const struct asked *a,
 				struct findings *f)
 {
+	const struct wire_certificates *c = &a->reply.status.certificates;
 	int64_t until_s = a->reply.status.certificate_until_unix_s;
 	int64_t left_s = until_s - a->ended_unix_ms / 1000;
 	char text[32];
 
-	if (until_s == 0 || left_s > 30 * DAY_S)
+	look_at_chains(p, a, f);
+	if (until_s == 0 || (c->are_judged ? !c->are_old : left_s > 30 * DAY_S))
 		return;
 	time_format(until_s * 1000, text, sizeof(text));
-	find(f, left_s < 7 * DAY_S ? VERDICT_WRONG : VERDICT_NOTE, "certificates",
-	     "replace them: the replica loads the new ones without a restart",
+	find(f, (c->are_judged ? c->are_due : left_s < 7 * DAY_S) ? VERDICT_WRONG : VERDICT_NOTE,
+	     "certificates", "replace them: the replica loads the new ones without a restart",
 	     "a certificate of replica %" PRIu32 " %s %s", a->reply.status.replica.n,
 	     left_s < 0 ? "expired" : "expires", text);
 }
@@ -547,11 +572,21 @@ static void look_at_distance(const struct diagnosis *p, struct findings *f)
 	f->told = false;
 }
 
+/* The trouble may be a shortened copy of what look_at_chains() reports. */
+static bool repeats(struct bytes trouble, struct bytes fault)
+{
+	return trouble.size <= fault.size && memcmp(trouble.data, fault.data, trouble.size) == 0;
+}
+
 static void look_at_trouble(const struct diagnosis *p, const struct asked *a, struct findings *f)
 {
 	const struct wire_replica_status *s = status_own_word(a);
 
-	if (s != NULL && s->trouble.size > 0 && a->reply.status.lease_needed_ns == 0)
+	if (s != NULL && s->trouble.size > 0 &&
+	    (repeats(s->trouble, a->reply.status.certificates.peer_fault) ||
+	     repeats(s->trouble, a->reply.status.certificates.client_fault)))
+		f->told = true;
+	else if (s != NULL && s->trouble.size > 0 && a->reply.status.lease_needed_ns == 0)
 		find(f, VERDICT_WRONG, "trouble", doctor_advice(s, p->there >= majority_of(p)),
 		     "replica %" PRIu32 ": %.*s", s->id.n, (int)s->trouble.size,
 		     (const char *)s->trouble.data);

@@ -5,6 +5,7 @@
 #include "gateway/http/request.h"
 #include "gateway/http/response.h"
 #include "support/histogram.h"
+#include "tls/tls.h"
 
 struct http_figures {
 	int64_t published_ns;
@@ -15,7 +16,7 @@ struct http_figures {
 	struct histogram latencies[HTTP_METHOD_COUNT];
 	bool secrets_have_failed; /* The main thread adds this, because it reads the file. */
 	bool is_encrypted;
-	int64_t certificate_left_s;
+	struct tls_expiry certificate;
 };
 
 #endif

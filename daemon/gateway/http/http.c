@@ -128,7 +128,7 @@ static void tick(struct http_gateway *h, int64_t now_ns)
 
 	session_maintain(h);
 	if (h->tls != NULL)
-		h->figures.certificate_left_s = tls_server_renew(h->tls);
+		h->figures.certificate = tls_server_renew(h->tls);
 	h->figures.published_ns = now_ns;
 	pthread_mutex_lock(&h->mutex);
 	h->shared.figures = h->figures;
@@ -256,7 +256,7 @@ enum error http_gateway_start(struct http_gateway *h, char **ret_trouble)
 		.published_ns = clock_now_ns(),
 		.trouble = "the gateway waits for the cell",
 		.is_encrypted = h->tls != NULL,
-		.certificate_left_s = h->tls != NULL ? tls_server_renew(h->tls) : 0,
+		.certificate = h->tls != NULL ? tls_server_renew(h->tls) : (struct tls_expiry){0},
 	};
 	for (enum http_method m = HTTP_GET; m < HTTP_METHOD_COUNT; m++)
 		h->figures.latencies[m].least_ns = LATENCY_LEAST_NS;

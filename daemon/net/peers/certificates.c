@@ -1,6 +1,8 @@
 /* Reports on the certificates to the replica and operators, with the answers of the layer tls. */
 #include "net/peers/peers.h"
 
+#include "base/check.h"
+
 enum error net_certificates_check(const struct net_config *config, const char *clients_at,
 				  const char *peers_at, char **ret_notice, char **ret_trouble)
 {
@@ -35,16 +37,23 @@ char *net_certificate_misfit(const struct net *n, struct replica_id self, const 
 	return tls_ports_peer_notice(n->tls, self, peers_at);
 }
 
-bool net_certificate_ends(const struct net *n, bool peers, int64_t *ret_left_s)
+bool net_certificate_health(const struct net *n, struct tls_health *ret_health)
 {
-	return tls_port_ends(n->tls, peers ? TLS_PEERS : TLS_CLIENTS, ret_left_s);
+	return tls_ports_health(n->tls, ret_health);
 }
 
 char *net_certificate_notice(const struct net *n)
 {
 	char *notice = tls_ports_canary_notice(n->tls);
+	struct tls_health h;
 
-	return notice != NULL ? notice : tls_ports_age_notice(n->tls);
+	if (notice != NULL || !tls_ports_health(n->tls, &h))
+		return notice;
+	for (int port = TLS_PEERS; port >= TLS_CLIENTS && h.age != CREDENTIALS_EXPIRED; port--) {
+		if (h.fault[port][0] != '\0')
+			return mem_strdup(h.fault[port]);
+	}
+	return tls_ports_age_notice(n->tls);
 }
 
 bool net_issuer_is_broken(const struct net *n)

@@ -30,15 +30,24 @@ static uint64_t resident_bytes(void)
 	return resident * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
-/* Returns when the first of the two certificates ends; 0: plaintext. */
-static int64_t certificate_until_unix_s(const struct replica *r)
+/* The reply borrows from `h`. */
+static void add_certificates(const struct tls_health *h, struct reply *reply)
 {
-	int64_t clients_s, peers_s;
+	const struct tls_trust *trust = &h->peer_trust;
 
-	if (!net_certificate_ends(r->net, false, &clients_s) ||
-	    !net_certificate_ends(r->net, true, &peers_s))
-		return 0;
-	return clock_wall_unix_ms() / 1000 + time_earlier(clients_s, peers_s);
+	reply->status.certificate_until_unix_s = clock_wall_unix_ms() / 1000 +
+						 time_earlier(h->expiry[TLS_CLIENTS].left_s,
+							      h->expiry[TLS_PEERS].left_s);
+	reply->status.certificates = (struct wire_certificates){
+		.are_judged = true,
+		.are_old = h->age >= CREDENTIALS_OLD,
+		.are_due = h->age >= CREDENTIALS_LAST_DAYS,
+		.client_fault = bytes_of_text(h->fault[TLS_CLIENTS]),
+		.peer_fault = bytes_of_text(h->fault[TLS_PEERS]),
+		.shared_root = bytes_of_text(h->shared_root),
+		.peer_issuers = {trust->issuers.bytes, trust->issuers.size},
+		.peer_authorities = {trust->authorities.bytes, trust->authorities.size},
+	};
 }
 
 /* Adds what `chubby doctor` wants to know about the machine. */
@@ -52,7 +61,6 @@ static void add_machine(struct replica *r, struct reply *reply)
 	reply->status.write_us = (uint32_t)(slow_longest_write_ns(r) / NS_PER_US);
 	reply->status.turn_us = (uint32_t)(slow_longest_turn_ns(r) / NS_PER_US);
 	reply->status.lease_ns = r->config->lease_ms * NS_PER_MS;
-	reply->status.certificate_until_unix_s = certificate_until_unix_s(r);
 	reply->status.damage_set_aside = r->damage_set_aside;
 	reply->status.status_page_open = web_page_is_open(r->web);
 	reply->status.no_backup_schedule = r->config->backup_directory == NULL;
@@ -105,6 +113,7 @@ void replica_status(struct replica *r, struct net_call call, const struct reques
 	struct wire_znode_root roots[WIRE_ZNODE_ROOTS_MAX];
 	struct wire_principal principals[WIRE_PRINCIPALS_MAX];
 	struct principals_report *report = NULL;
+	struct tls_health certificates;
 	struct engine_status status;
 
 	engine_status(r->engine, replica_time(), request, &status);
@@ -112,6 +121,8 @@ void replica_status(struct replica *r, struct net_call call, const struct reques
 		status.reply.status.resident_bytes = resident_bytes();
 		add_machine(r, &status.reply);
 		add_links(r, &status);
+		if (net_certificate_health(r->net, &certificates))
+			add_certificates(&certificates, &status.reply);
 		/* Replicas may ask for the status without a role. */
 		report = replica_status_principals(r,
 						   may_view(engine_master(r->engine),
@@ -192,8 +203,12 @@ static void text_keep(char *to, size_t size, struct bytes from)
 
 static void publish_certificates(const struct replica *r, struct web_snapshot *s)
 {
-	s->encrypted = net_certificate_ends(r->net, false, &s->client_certificate_left_s) &&
-		       net_certificate_ends(r->net, true, &s->peer_certificate_left_s);
+	struct tls_health h;
+
+	s->encrypted = net_certificate_health(r->net, &h);
+	for (int port = 0; s->encrypted && port < 2; port++)
+		s->certificates[port] = (struct web_certificate){h.expiry[port],
+								 h.fault[port][0] != '\0'};
 }
 
 static void publish_health(const struct replica *r, const struct wire_stall *stall,

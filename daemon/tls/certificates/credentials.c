@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/formats/pem.h"
+#include "tls/certificates/chain.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -84,8 +85,6 @@ static const char *parse(struct credentials *c)
 	if (c->own_chain == NULL || sk_X509_num(c->own_chain) == 0)
 		return "tls.crt holds no certificate in PEM form, or a damaged one";
 	c->own = sk_X509_value(c->own_chain, 0);
-	c->begins_unix_s = unix_s_of(X509_get0_notBefore(c->own));
-	c->expires_unix_s = first_end_unix_s(c->own_chain);
 	if (c->is_server_only)
 		return key_trouble(c);
 	c->authority_stack = certificates_of(bytes_of_text(c->authorities));
@@ -144,6 +143,8 @@ enum error credentials_load_as(const char *directory, bool is_server_only,
 		credentials_free(c);
 		return ERROR_INVALID_ARGUMENT;
 	}
+	chain_find_expiry(c);
+	chain_describe_trust(c);
 	atomic_init(&c->references, 1);
 	*ret_credentials = c;
 	return ERROR_OK;
@@ -182,21 +183,52 @@ bool credentials_equal(const struct credentials *a, const struct credentials *b)
 	       strcmp(a->authorities, b->authorities) == 0;
 }
 
+static bool file_has(const char *directory, const char *name, const char *text, bool is_key)
+{
+	char *trouble = NULL;
+	char *now = is_key ? read_text(directory, name, &trouble)
+			   : credentials_read_certificates(directory, name, &trouble);
+	const bool has = now != NULL && strcmp(now, text) == 0;
+
+	if (now != NULL && is_key)
+		OPENSSL_cleanse(now, strlen(now));
+	free(now);
+	free(trouble);
+	return has;
+}
+
+bool credentials_are_current(const struct credentials *c)
+{
+	return file_has(c->directory, "tls.crt", c->certificates, false) &&
+	       file_has(c->directory, "tls.key", c->key, true) &&
+	       (c->is_server_only || file_has(c->directory, "ca.crt", c->authorities, false));
+}
+
 /* Each age begins so long before the end, or when this part of the whole life is left. */
 static const struct {
 	enum credentials_age age;
 	int64_t before_s, part;
 } ages[] = {{CREDENTIALS_LAST_DAYS, 7 * DAY_S, 12}, {CREDENTIALS_OLD, 30 * DAY_S, 4}};
 
+static int64_t age_begins_s(const struct credentials *c, size_t i)
+{
+	return time_earlier(ages[i].before_s,
+			    (c->expires_unix_s - c->begins_unix_s) / ages[i].part);
+}
+
+int64_t credentials_warning_s(const struct credentials *c)
+{
+	return age_begins_s(c, 0);
+}
+
 enum credentials_age credentials_age(const struct credentials *c, int64_t now_unix_s)
 {
 	int64_t left_s = c->expires_unix_s - now_unix_s;
-	int64_t life_s = c->expires_unix_s - c->begins_unix_s;
 
 	if (left_s <= 0)
 		return CREDENTIALS_EXPIRED;
 	for (size_t i = 0; i < sizeof(ages) / sizeof(ages[0]); i++) {
-		if (left_s <= ages[i].before_s && left_s <= life_s / ages[i].part)
+		if (left_s <= age_begins_s(c, i))
 			return ages[i].age;
 	}
 	return CREDENTIALS_FRESH;
@@ -210,9 +242,10 @@ char *credentials_age_notice(const struct credentials *c, int64_t now_unix_s, co
 	if (age == CREDENTIALS_FRESH)
 		return NULL;
 	text_of_time(c->expires_unix_s, when);
-	return mem_format("the certificate for %s expire%s on %s: replace the files in %s, which "
-			  "needs no restart",
-			  purpose, age == CREDENTIALS_EXPIRED ? "d" : "s", when, c->directory);
+	return mem_format("the certificate for %s expire%s on %s (%s): replace the files in %s, "
+			  "which needs no restart",
+			  purpose, age == CREDENTIALS_EXPIRED ? "d" : "s", when, c->expiring,
+			  c->directory);
 }
 
 /* Compares keys: the same authority may have several certificates. */
@@ -279,6 +312,13 @@ static bool is_by_pki(const X509 *authority, const char *purpose, char ret_cell[
 			 (const char *)uri.data + strlen(scheme));
 	GENERAL_NAMES_free(names);
 	return is;
+}
+
+bool authority_is_by_pki(const X509 *authority)
+{
+	char cell[NAME_TEXT_BYTES];
+
+	return is_by_pki(authority, "clients of ", cell);
 }
 
 /* Whether `chubby pki` made all authorities. *ret_cell is the cell of one, and `cell` if there is

@@ -18,8 +18,11 @@ struct credentials {
 	STACK_OF(X509) * own_chain;       /* all of tls.crt */
 	STACK_OF(X509) * authority_stack; /* all of ca.crt */
 	X509_STORE *store;
-	bool is_server_only;                   /* ca.crt is not read, and no authority is trusted */
-	int64_t begins_unix_s, expires_unix_s; /* of the first certificate in tls.crt to end */
+	bool is_server_only; /* ca.crt is not read, and no authority is trusted */
+	/* Of the certificate in the own chain that expires first: see chain_find_expiry(). */
+	int64_t begins_unix_s, expires_unix_s;
+	char expiring[NAME_TEXT_BYTES + 32]; /* names it and its file */
+	struct tls_trust trust;
 };
 
 /* Reads the directory, and checks that its files fit together: the key belongs to the certificate,
@@ -33,14 +36,11 @@ MUST_USE enum error credentials_load_as(const char *directory, bool is_server_on
 /* Returns the PEM text of one file, or NULL with a message. The caller frees either. */
 char *credentials_read_certificates(const char *directory, const char *name, char **ret_trouble);
 bool credentials_equal(const struct credentials *a, const struct credentials *b);
+/* Returns whether the directory still has the same files. This is much cheaper than loading it. */
+bool credentials_are_current(const struct credentials *c);
 
-/* How near the end is, for people: 30 and 7 days before it, or less where the life is short. */
-enum credentials_age {
-	CREDENTIALS_FRESH,
-	CREDENTIALS_OLD,
-	CREDENTIALS_LAST_DAYS,
-	CREDENTIALS_EXPIRED
-};
+/* Returns how long before the expiry CREDENTIALS_LAST_DAYS begins. */
+int64_t credentials_warning_s(const struct credentials *c);
 enum credentials_age credentials_age(const struct credentials *c, int64_t now_unix_s);
 /* Returns what to do about it; NULL: nothing yet. The caller frees it. `purpose`: "clients",
  * "peers". */
@@ -56,6 +56,8 @@ char *credentials_own_trouble(const struct credentials *c, bool both);
  * made for a client: a replica that lost its disk asks the others for a new start, by their port
  * for clients. */
 char *credentials_client_notice(const struct credentials *c);
+/* Returns whether `chubby pki` made this authority for clients. */
+bool authority_is_by_pki(const X509 *authority);
 /* Looks for a mistake of an operator, in authorities that `chubby pki` made: they are those of the
  * other port, or of a cell with another name than `cell`. Returns NULL, or a sentence that the
  * caller frees. */

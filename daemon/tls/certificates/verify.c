@@ -101,6 +101,9 @@ static void verify_chain(const struct credentials *c, X509 *certificate, STACK_O
 		v.authority = sk_X509_value(chain, X509_STORE_CTX_get_num_untrusted(context));
 		if (v.authority != NULL)
 			CHECK(X509_up_ref(v.authority) == 1);
+		if (v.authority != NULL && !authority_is_by_pki(v.authority))
+			v.life_s = unix_s_of(X509_get0_notAfter(certificate)) -
+				   unix_s_of(X509_get0_notBefore(certificate));
 	}
 	X509_STORE_CTX_free(context);
 	ERR_clear_error();
@@ -299,6 +302,15 @@ struct replica_id verify_own_replica(const struct credentials *c)
 		own.n = (uint32_t)named;
 	GENERAL_NAMES_free(names);
 	return own;
+}
+
+char *verify_own_as_server(const struct credentials *c, int64_t now_unix_s)
+{
+	struct client_verdict v;
+
+	verify_chain(c, c->own, c->own_chain, now_unix_s, true, &v);
+	X509_free(v.authority);
+	return v.refusal;
 }
 
 char *verify_own_as_peer(const struct credentials *c, int64_t now_unix_s, struct replica_id self,

@@ -15,6 +15,7 @@ struct client_verdict {
 	char *principal;      /* owned; NULL: refused */
 	char *refusal;        /* owned; NULL: accepted */
 	int64_t until_unix_s; /* accepted so long */
+	int64_t life_s;       /* of its certificate, if that may be renewed automatically; else 0 */
 	X509 *authority; /* owned; the certificate in ca.crt that the chain leads to, or NULL */
 };
 
@@ -40,6 +41,9 @@ char *verify_canary(const struct credentials *c, int64_t now_unix_s, const char 
 bool verify_own_host(const struct credentials *c, const char *host);
 /* Returns the replica that the own certificate names; 0: it names none. */
 struct replica_id verify_own_replica(const struct credentials *c);
+/* Returns NULL, or a message that the caller frees if the own certificate is not valid for a server
+ * with a chain to ca.crt. */
+char *verify_own_as_server(const struct credentials *c, int64_t now_unix_s);
 /* Returns NULL, or a sentence, which the caller frees, that other replicas would refuse this one
  * with. */
 char *verify_own_as_peer(const struct credentials *c, int64_t now_unix_s, struct replica_id self,

@@ -170,15 +170,12 @@ function figures(s) {
 		...(s.znodes > 0 ? [["Znodes", number(s.znodes)], ["ZooKeeper clients", number(s.guests)]] : [])];
 }
 
-/* The threshold of the alert ChubbyCertificateEnds. */
-const CERTIFICATE_WARNING_S = 7 * 86400;
-
 /* These two return a name, a value, a detail and the class of the value. */
-function certificateCard(port, left, now) {
+function certificateCard(port, left, warning, now) {
 	return [`Certificate of this replica's ${port} port`,
 		left > 0 ? `expires in ${span(left * 1000)}` : `expired ${span(-left * 1000)} ago`,
 		`on ${clock(now + left * 1000).split(" ")[0]}`,
-		left <= 0 ? "bad-text" : left < CERTIFICATE_WARNING_S ? "warn-text" : ""];
+		left <= 0 ? "bad-text" : left < warning ? "warn-text" : ""];
 }
 
 function backupCard({backup: b, now}) {
@@ -195,7 +192,7 @@ function backupCard({backup: b, now}) {
 function showUpkeep(s) {
 	const certificates = !s.certificates ? [["Certificates", "none", "TLS is off", ""]]
 		: ["client", "peer"].map((port) =>
-			certificateCard(port, s.certificates[`${port}_left_s`], s.now));
+			certificateCard(port, s.certificates[`${port}_left_s`], s.certificates[`${port}_warning_s`], s.now));
 	show("upkeep", [...certificates, backupCard(s)], (cards) =>
 		cards.map(([name, value, detail, mood]) => make("div", null, {}, make("dt", name),
 			make("dd", value, {class: mood}), make("dd", detail, {class: "faint"}))));

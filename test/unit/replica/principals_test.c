@@ -13,6 +13,7 @@
 
 #define NOW_S INT64_C(1800000000)
 #define DAY_S INT64_C(86400)
+#define UNTIL(unix_s) ((struct principal_validity){.until_unix_s = (unix_s)})
 #define HOST bytes_of_text("192.0.2.1")
 
 static const struct principals_query query = {14 * DAY_S, true, 10, 10, 10};
@@ -54,14 +55,15 @@ static void flood_is_bounded_and_spares_important_rows(void **state)
 	struct principals_report *r;
 	char name[PRINCIPAL_NAME_BYTES];
 
-	principals_connect(t, bytes_of_text("expiring"), HOST, NOW_S + DAY_S);
+	principals_connect(t, bytes_of_text("expiring"), HOST, UNTIL(NOW_S + DAY_S));
 	principals_census_end(t);
 	answer(t, "refused", PRINCIPAL_REFUSED, 10);
 	answer(t, "busy", PRINCIPAL_SERVED, 1000);
 	principals_tick(t, NOW_S + 1);
 	for (int i = 0; i < 100000; i++) {
 		snprintf(name, sizeof(name), "%0259d", i);
-		principals_connect(t, bytes_of_text(name), HOST, NOW_S + (2 + i % 90) * DAY_S);
+		principals_connect(t, bytes_of_text(name), HOST,
+				   UNTIL(NOW_S + (2 + i % 90) * DAY_S));
 		answer(t, name, i % 2 == 0 ? PRINCIPAL_REFUSED : PRINCIPAL_SERVED, 2);
 	}
 	assert_true(heap_bytes() <= before_bytes + PRINCIPALS_MAX_BYTES);
@@ -70,7 +72,7 @@ static void flood_is_bounded_and_spares_important_rows(void **state)
 	assert_int_equal(row(t, "busy").requests, 1000);
 	answer(t, "newcomer", PRINCIPAL_REFUSED, 10);
 	assert_true(row(t, "newcomer").is_refused);
-	principals_census_add(t, bytes_of_text("evicted"), HOST, NOW_S + DAY_S);
+	principals_census_add(t, bytes_of_text("evicted"), HOST, UNTIL(NOW_S + DAY_S));
 	principals_census_end(t);
 	r = principals_report(t, &query);
 	assert_string_equal(r->first_connected.name, "evicted");
@@ -109,10 +111,10 @@ static void renewal_counts_once_old_connections_are_closed(void **state)
 	struct principals *t = principals_new(NOW_S);
 	const struct bytes a = bytes_of_text("a");
 
-	principals_connect(t, a, HOST, NOW_S + DAY_S);
-	principals_connect(t, a, HOST, NOW_S + 90 * DAY_S);
-	principals_connect(t, bytes_of_text("retired"), HOST, NOW_S + DAY_S);
-	principals_census_add(t, a, HOST, NOW_S + DAY_S);
+	principals_connect(t, a, HOST, UNTIL(NOW_S + DAY_S));
+	principals_connect(t, a, HOST, UNTIL(NOW_S + 90 * DAY_S));
+	principals_connect(t, bytes_of_text("retired"), HOST, UNTIL(NOW_S + DAY_S));
+	principals_census_add(t, a, HOST, UNTIL(NOW_S + DAY_S));
 	principals_census_end(t);
 	assert_true(row(t, "a").is_expiring);
 	principals_census_end(t);
@@ -128,9 +130,9 @@ static void short_warning_ignores_jobs_between_runs(void **state)
 	struct principals *t = principals_new(NOW_S);
 	struct principals_report *r;
 
-	principals_connect(t, bytes_of_text("rotated"), HOST, NOW_S + 3600);
+	principals_connect(t, bytes_of_text("rotated"), HOST, UNTIL(NOW_S + 3600));
 	principals_tick(t, NOW_S + 3300);
-	principals_connect(t, bytes_of_text("stuck"), HOST, NOW_S + 3600);
+	principals_connect(t, bytes_of_text("stuck"), HOST, UNTIL(NOW_S + 3600));
 	principals_census_end(t);
 	r = principals_report(t, &(struct principals_query){600, true, 0, 10, 0});
 	assert_int_equal(r->count, 1);

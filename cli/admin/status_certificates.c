@@ -1,0 +1,58 @@
+/* Tells from status replies whether the replicas could connect to each other again. A replica that
+ * does not judge its certificates, such as one of 0.7.0, counts as good. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "admin.h"
+#include "base/check.h"
+
+/* An unknown list matches. */
+static bool accepts(const struct asked *judge, const struct asked *peer)
+{
+	const struct bytes trusted = judge->reply.status.certificates.peer_authorities;
+	const struct bytes issuers = peer->reply.status.certificates.peer_issuers;
+	const size_t step = WIRE_AUTHORITY_ID_BYTES;
+
+	for (size_t i = 0; i + step <= trusted.size; i += step) {
+		for (size_t k = 0; k + step <= issuers.size; k += step) {
+			if (memcmp(trusted.data + i, issuers.data + k, step) == 0)
+				return true;
+		}
+	}
+	return trusted.size == 0 || issuers.size == 0;
+}
+
+static bool is_member(const struct asked *a)
+{
+	return a->answered && !a->removed;
+}
+
+char *status_peer_fault_of(const struct asked asked[], uint32_t count, const struct asked *a)
+{
+	const struct bytes fault = a->reply.status.certificates.peer_fault;
+
+	if (fault.size > 0)
+		return mem_format("replica %" PRIu32 ": %.*s", a->reply.status.replica.n,
+				  (int)fault.size, (const char *)fault.data);
+	/* The comparison means nothing if it fails even for the replica's own CAs. */
+	for (uint32_t i = 0; i < count && accepts(a, a); i++) {
+		if (is_member(&asked[i]) && !accepts(&asked[i], a))
+			return mem_format("replica %" PRIu32 " will refuse the peer certificate of "
+					  "replica %" PRIu32 ": its tls-peer directory lacks that "
+					  "certificate's CA in ca.crt",
+					  asked[i].reply.status.replica.n,
+					  a->reply.status.replica.n);
+	}
+	return NULL;
+}
+
+char *status_peer_fault(const struct asked asked[], uint32_t count)
+{
+	char *fault = NULL;
+
+	for (uint32_t i = 0; i < count && fault == NULL; i++) {
+		if (is_member(&asked[i]))
+			fault = status_peer_fault_of(asked, count, &asked[i]);
+	}
+	return fault;
+}
