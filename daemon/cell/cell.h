@@ -688,8 +688,8 @@ enum history_series { SERIES_RECENT, SERIES_ABNORMAL, SERIES_NORMAL, SERIES_END 
 struct history_page {
 	uint64_t first; /* number of its first hold */
 	struct bytes path;
-	/* Each hold of the path that ended after this time is in this page, or in a later one. It is
-	 * 0 outside SERIES_RECENT, where it has no meaning. */
+	/* Each hold of the path that ended after this time is in this page, or in a later one. It
+	 * is 0 outside SERIES_RECENT, where it has no meaning. */
 	int64_t complete_after_unix_ms;
 	struct bytes holds; /* owned; history_holds.c has their form */
 	uint64_t acl_hash;  /* history_acl_hash() of the ephemeral nodes that were held; else 0 */

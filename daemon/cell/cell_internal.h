@@ -453,6 +453,8 @@ struct dirty_savepoint {
 struct dirty_savepoint dirty_savepoint_now(const struct cell *c);
 void dirty_rollback(struct cell *c, struct dirty_savepoint point);
 void dirty_mark_deleted(struct cell *c, enum row_kind kind, uint64_t key, struct tracked *row);
+/* Lets a new object take over the key of one that the present entry has deleted. */
+void dirty_inherit(struct tracked *row);
 
 /* ---- delay_marks.c ------------------------------------------------------------------------- */
 

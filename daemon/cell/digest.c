@@ -492,8 +492,8 @@ static struct digest sum_elements(const struct cell *c, bool sets_hashes)
 		add_session(&sum, &s->session);
 	RB_FOREACH(s, session_tree, &c->index->claims)
 		add_session(&sum, &s->session);
-	TAILQ_FOREACH(p, &c->history->by_age, by_age)
-	digest_add(&sum, digest_of_page(&p->page));
+	for (p = page_from(c, 0); p != NULL; p = page_from(c, p->page.first + 1))
+		digest_add(&sum, digest_of_page(&p->page));
 	return sum;
 }
 

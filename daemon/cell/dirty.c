@@ -6,8 +6,9 @@
  * queue that moves by one is a small change, however much it costs to write.
  *
  * An object knows by its `dirty_bytes` that its key is in the set already. The key of a deleted
- * object stays in the set, so that its stored row is deleted too. No key is used for two objects:
- * instances, session ids and the numbers of holds are never given twice.
+ * object stays in the set, so that its stored row is deleted too. Instances, session ids and the
+ * numbers of holds are never given twice. A key has a second object only if a page of the history
+ * retains the first hold of a deleted one, and that needs dirty_inherit().
  */
 #include "cell/history.h"
 #include "cell/locks.h"
@@ -44,6 +45,11 @@ void dirty_mark(struct cell *c, enum row_kind kind, uint64_t key, struct tracked
 void dirty_mark_deleted(struct cell *c, enum row_kind kind, uint64_t key, struct tracked *row)
 {
 	dirty_mark(c, kind, key, row, DELETED_ROW_BYTES, 0);
+}
+
+void dirty_inherit(struct tracked *row)
+{
+	row->dirty_bytes = DELETED_ROW_BYTES;
 }
 
 struct dirty_savepoint dirty_savepoint_now(const struct cell *c)

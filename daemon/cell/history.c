@@ -218,7 +218,7 @@ void history_add(struct cell *c, const struct node *n, struct past_hold *hold, e
 	hold->ended_unix_ms = c->meta.wall_unix_ms;
 	recent = pages_append(c,
 			      n->znode != NULL ? path_alias(n->path, n->instance, alias) : n->path,
-			      SERIES_RECENT, outlives_node ? history_acl_hash(n) : 0, hold);
+			      SERIES_RECENT, outlives_node ? history_acl_hash(n) : 0, hold, false);
 	series_trim(c, recent, PAGES_FOR_A_HOLD);
 	remove_excess(c, PAGES_FOR_A_HOLD);
 	enforce_size(c);

@@ -128,9 +128,10 @@ struct page_entry *page_before(const struct cell *c, uint64_t first);
 struct page_entry *page_oldest(const struct cell *c);
 /* Returns the first series at or after the given one, in the order of paths and then of series. */
 struct path_history *path_history_from(const struct cell *c, struct bytes path, uint32_t series);
-/* Adds the hold to the last page of the series, or begins a page for it. Returns the series. */
+/* Adds the hold to the last page of the series, or begins a page for it. Returns the series.
+ * `had_page` is true if the hold was the first one of a page that this entry has removed. */
 struct path_history *pages_append(struct cell *c, struct bytes path, enum history_series series,
-				  uint64_t acl_hash, const struct past_hold *hold);
+				  uint64_t acl_hash, const struct past_hold *hold, bool had_page);
 /* Removes a page that is the first one of its series, and the series with its last page. */
 void page_remove(struct cell *c, struct page_entry *p);
 

@@ -233,7 +233,7 @@ static bool page_has_room(const struct page_entry *p, const struct past_hold *ho
 }
 
 struct path_history *pages_append(struct cell *c, struct bytes path, enum history_series series,
-				  uint64_t acl_hash, const struct past_hold *hold)
+				  uint64_t acl_hash, const struct past_hold *hold, bool had_page)
 {
 	struct path_history *of = path_history_ensure(c, path, series);
 	struct page_entry *p = TAILQ_LAST(&of->pages, page_list);
@@ -248,6 +248,8 @@ struct path_history *pages_append(struct cell *c, struct bytes path, enum histor
 	} else {
 		p = page_new(c, of, hold->number,
 			     p != NULL ? p->last.ended_unix_ms : c->meta.history.forgotten_unix_ms);
+		if (had_page)
+			dirty_inherit(&p->row);
 		TAILQ_INSERT_TAIL(&of->pages, p, in_path);
 		size = hold_write(hold, &p->last, bytes);
 	}

@@ -35,9 +35,8 @@ uint32_t series_page_holds(const struct cell *c, enum history_series series)
 static uint32_t room_of(const struct cell *c, enum history_series series, uint32_t recent)
 {
 	const uint32_t limit = cell_history_limits(c).holds;
-	const uint32_t reserved = series == SERIES_ABNORMAL
-					  ? (limit + ABNORMAL_DIVISOR - 1) / ABNORMAL_DIVISOR
-					  : limit / NORMAL_DIVISOR;
+	const uint32_t reserved = limit /
+				  (series == SERIES_ABNORMAL ? ABNORMAL_DIVISOR : NORMAL_DIVISOR);
 
 	return c->meta.format >= CELL_FORMAT_SERIES && reserved > recent ? reserved - recent : 0;
 }
@@ -73,7 +72,7 @@ static int32_t page_thin(struct cell *c, struct page_entry *p, bool retains_norm
 
 		if (left[to]-- > room[to])
 			continue;
-		pages_append(c, page.path, to, page.acl_hash, &holds[i]);
+		pages_append(c, page.path, to, page.acl_hash, &holds[i], i == 0);
 		retained++;
 	}
 	return 1 + retained / HOLDS_PER_WORK;

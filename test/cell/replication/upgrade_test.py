@@ -249,6 +249,42 @@ def old_master():
 
 
 @case
+def retained_failures():
+    """the history retains failures only after `upgrade finish`, and then also through restarts"""
+    def fail(path):
+        holder = c.hold_lock(path, "--lock-delay", "0")
+        c.chubby("revoke", "--yes", path)
+        holder.wait()
+
+    def failures_after_traffic(path):
+        for _ in range(100):
+            c.chubby("lock", path, "true")
+        return failures(path)
+
+    def failures(path):
+        return len(json.loads(c.chubby("history", "--abnormal", "--json", path).stdout)["holds"])
+
+    if not release.LISTED or release.LISTED.format != 9:
+        raise cases.Skipped("this is about the step from format 9")
+    with old_cell(3, lease_ms=cells.LEASE_MS) as c:
+        c.chubby("history-limits", "--holds", "8")
+        fail("/ls/local/mixed")
+        fail("/ls/local/kept")
+        install(c, NEW, 1, 2)
+        assert failures_after_traffic("/ls/local/mixed") == 0
+        settle_without_errors(c)
+        install(c, NEW, 3)
+        finish(c)
+        assert failures_after_traffic("/ls/local/kept") == 1
+        settle_without_errors(c)
+        c.kill(1, 2, 3)
+        c.start(1, 2, 3)
+        c.wait_master()
+        assert failures("/ls/local/kept") == 1
+        settle_without_errors(c)
+
+
+@case
 def numbered_nodes():
     """a cell writes what only this version can read after `upgrade finish`, and not before"""
     numbered = ("multi", "create-numbered", "/ls/local/job-", "work")

@@ -258,7 +258,7 @@ static void assert_retention(struct fixture *f, uint32_t limit, const int64_t *e
 			     const bool *fails, uint32_t count)
 {
 	const uint32_t kept = find(f, "/l"), page = limit < 32 ? 0 : limit / 16 - 1;
-	const uint32_t reserved[2] = {limit / 4, (limit + 1) / 2};
+	const uint32_t reserved[2] = {limit / 4, limit / 2};
 	uint32_t at = 0, newer[2] = {0};
 
 	assert_in_range(kept, count < limit ? count : limit, limit + HISTORY_PAGE_HOLDS_MAX - 1);
