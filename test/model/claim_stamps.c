@@ -6,9 +6,10 @@
  * its earlier connections still arrive. The master may be replaced, and may forget the claim's
  * record. Whenever the job has no open call, the lock must be as the job left it.
  *
- * Workers extend the claim at any time, with the job's id, and so may the job. Extensions must not
- * starve another request, and a late copy of one must never reach a later claim. The model has no
- * time: every stamp counts as recent, and a pause of the extensions may end at any moment.
+ * Workers renew the claim at any time, by extending it or by repeating its request, and the job may
+ * extend it too. Renewals must not starve another request, and a late extension must never reach a
+ * later claim. The model has no time: every stamp counts as recent. A pause of the renewals only
+ * refuses requests, so for safety it may end at any moment, and for progress it lasts long enough.
  *
  * usage: claim_stamps [NAME=NUMBER...], names as in the table `options`. Exit status 1: a
  * violation.
@@ -27,6 +28,9 @@ static int streams = 1;  /* Only the stream of the latest accepted request needs
 static int passes = 1;   /* An extension passes the extensions that have overtaken it. */
 static int alone = 1;    /* A claim or a release does not pass them. */
 static int yields = 1;   /* Instead, extensions pause until it has been sent again. */
+static int repeats = 1;  /* Repeated claims pause too. */
+static int favours = 1;  /* The pause does not hold back the sender for which it began. */
+static int turns = 1;    /* A stamp that only repeated claims have overtaken begins a pause. */
 static int bars = 1;     /* No stamp passes a claim or a release. */
 static int inherits = 1; /* A new record takes the forgotten requests for claims or releases. */
 
@@ -34,7 +38,8 @@ static const struct search_option options[] = {
 	{"compares", &compares, 1}, {"bound", &bound, 1},     {"floors", &floors, 1},
 	{"early", &early, 1},       {"streams", &streams, 1}, {"passes", &passes, 1},
 	{"alone", &alone, 1},       {"yields", &yields, 1},   {"bars", &bars, 1},
-	{"inherits", &inherits, 1}, {NULL, NULL, 0},
+	{"inherits", &inherits, 1}, {"repeats", &repeats, 1}, {"favours", &favours, 1},
+	{"turns", &turns, 1},       {NULL, NULL, 0},
 };
 
 enum { STREAMS = 3, STEPS = 3, EPOCHS = 2, LOG = 2, COUNTS = 6 };
@@ -55,7 +60,7 @@ struct state {
 	struct stamp now;                     /* of the master */
 	uint8_t record, record_stream, floor; /* The stream counts from 1; 0: there is no record. */
 	uint8_t barrier;                      /* the count of the latest claim or release */
-	uint8_t has_worker_extended;
+	uint8_t has_worker_renewed;
 	struct request log[LOG], sent[STREAMS];
 	/* The remaining fields belong to the job. */
 	uint8_t step, kind, believes_held, has_call, is_sent, stream;
@@ -129,21 +134,34 @@ static void record(struct state *s, int stream, int kind)
 		s->sent[i].is_overtaken = s->sent[i].kind == EXTEND;
 }
 
-static void worker_extends(struct state s)
+/* A repeated claim changes only the record, because the worker's job already holds the lock. */
+static void worker_renews(struct state s, int kind)
 {
-	s.has_worker_extended = true;
-	record(&s, STREAMS, EXTEND);
-	visit(&s, "a worker's extension is accepted", STREAMS);
+	s.has_worker_renewed = true;
+	record(&s, STREAMS, kind);
+	visit(&s, "a worker's renewal is accepted", STREAMS);
 }
 
-/* However many extensions follow, the stamp of a refusal must serve for the next attempt. */
-static void progress_check(struct state s, struct request again)
+/* Workers renew before every attempt, unless they are paused. The first claim after a release is no
+ * renewal, and the first overtaken attempt begins the pause, so the third attempt must succeed. An
+ * extension among extensions needs no pause. */
+static void progress_check(struct state s, struct request again, int renewal)
 {
-	again.stamp = s.now;
-	if (again.kind == EXTEND || !yields)
-		record(&s, STREAMS, EXTEND);
-	if (!is_current(&s, &again))
-		search_violation("extensions starve a request");
+	const int attempts = again.kind == EXTEND && renewal == EXTEND ? 1 : 3;
+	bool is_paused = false;
+	uint8_t turn = s.barrier;
+
+	for (int i = 0; i < attempts; i++) {
+		again.stamp = s.now;
+		if (!is_paused || !(renewal == EXTEND ? yields : repeats)) {
+			record(&s, STREAMS, renewal);
+			turn = renewal == CLAIM && (i == 0 || !turns) ? s.record : turn;
+		}
+		if (is_current(&s, &again) && (!is_paused || again.kind == RELEASE || favours))
+			return;
+		is_paused = is_paused || again.stamp.count >= turn;
+	}
+	search_violation("renewals starve a request");
 }
 
 static void request_arrives(struct state s, int stream)
@@ -154,7 +172,8 @@ static void request_arrives(struct state s, int stream)
 	if (!is_current(&s, &r)) {
 		answer(&s, stream, false);
 		visit(&s, "a request is refused", stream);
-		progress_check(s, r);
+		progress_check(s, r, EXTEND);
+		progress_check(s, r, CLAIM);
 		return;
 	}
 	s.log[s.log[0].kind != NONE] = (struct request){.kind = r.kind, .stream = r.stream};
@@ -209,8 +228,10 @@ static void expand(const void *state)
 	}
 	if (s->stream + 1 < STREAMS)
 		job_moves(*s);
-	if (!s->has_worker_extended)
-		worker_extends(*s);
+	if (!s->has_worker_renewed)
+		worker_renews(*s, EXTEND);
+	if (!s->has_worker_renewed && s->is_held && !s->has_call)
+		worker_renews(*s, CLAIM);
 	for (int i = 0; i < STREAMS; i++) {
 		if (s->sent[i].kind != NONE && s->log[LOG - 1].kind == NONE &&
 		    s->now.count < COUNTS)

@@ -12,8 +12,15 @@
 struct claim_stamp_record {
 	uint64_t key, count;
 	uint64_t barrier; /* Only extensions were accepted after this count. */
+	uint64_t turn;    /* Only extensions and repeated claims were accepted after this one. */
+	bool is_claimed;  /* No release has followed the latest claim. */
 	struct stream_id stream;
-	uint64_t paused_until; /* the count until which no extension is accepted */
+	/* Until that count, renewals wait for the sender that has this stream, or that was refused
+	 * with this count. */
+	struct {
+		uint64_t until, count;
+		struct stream_id stream;
+	} pause;
 };
 
 /* The oldest record is replaced, so its count is at least that of every forgotten one. */
@@ -86,33 +93,45 @@ bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_cha
 	return r == NULL || stamp.count >= r->count;
 }
 
+static bool is_recent(const struct claim_stamps *s, struct wire_stamp stamp, uint64_t since)
+{
+	return stamp.epoch.n == s->epoch.n && stamp.count >= since && stamp.count <= s->count &&
+	       s->count - stamp.count < CLAIM_STAMP_RECENT_NS / NS_PER_COUNT;
+}
+
 bool claim_stamp_trails_extensions(const struct claim_stamps *s, const struct claim_change *claim,
 				   struct wire_stamp stamp)
 {
 	const struct claim_stamp_record *r = record_of(s, claim);
 
-	return r != NULL && stamp.epoch.n == s->epoch.n && stamp.count >= r->barrier &&
-	       stamp.count <= s->count &&
-	       s->count - stamp.count < CLAIM_STAMP_RECENT_NS / NS_PER_COUNT;
+	return r != NULL && is_recent(s, stamp, r->barrier);
 }
 
 /* The age of the stamp is at least its sender's round-trip time. */
-void claim_extensions_pause(struct claim_stamps *s, const struct claim_change *claim,
-			    struct wire_stamp stamp, int64_t limit_ns)
+void claim_renewals_pause(struct claim_stamps *s, const struct claim_change *claim,
+			  struct stream_id stream, struct wire_stamp stamp, int64_t limit_ns)
 {
-	const int64_t age_ns = (int64_t)(s->count - stamp.count) * NS_PER_COUNT;
-	const int64_t pause_ns = time_earlier(age_ns + age_ns / 2 + PAUSE_SLACK_NS, limit_ns);
 	struct claim_stamp_record *r = record_of(s, claim);
+	int64_t age_ns, pause_ns;
 
-	if (r != NULL && pause_ns > 0 && r->paused_until <= s->count)
-		r->paused_until = s->count + (uint64_t)pause_ns / NS_PER_COUNT;
+	if (r == NULL || !is_recent(s, stamp, r->turn) || r->pause.until > s->count)
+		return;
+	age_ns = (int64_t)(s->count - stamp.count) * NS_PER_COUNT;
+	pause_ns = time_earlier(age_ns + age_ns / 2 + PAUSE_SLACK_NS, limit_ns);
+	if (pause_ns <= 0)
+		return;
+	r->pause.count = ++s->count;
+	r->pause.until = s->count + (uint64_t)pause_ns / NS_PER_COUNT;
+	r->pause.stream = stream;
 }
 
-bool claim_extensions_are_paused(const struct claim_stamps *s, const struct claim_change *claim)
+bool claim_renewals_are_paused(const struct claim_stamps *s, const struct claim_change *claim,
+			       struct stream_id stream, struct wire_stamp stamp)
 {
 	const struct claim_stamp_record *r = record_of(s, claim);
 
-	return r != NULL && r->paused_until > s->count;
+	return r != NULL && r->pause.until > s->count && stamp.count != r->pause.count &&
+	       (stream.n == 0 || stream.n != r->pause.stream.n);
 }
 
 bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_change *claim,
@@ -123,8 +142,8 @@ bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_chan
 	return r != NULL && stamp.epoch.n == s->epoch.n && stamp.count == r->count;
 }
 
-void claim_stamps_note_extension(struct claim_stamps *s, const struct claim_change *claim,
-				 struct stream_id stream)
+void claim_stamps_note(struct claim_stamps *s, enum entry_kind kind,
+		       const struct claim_change *claim, struct stream_id stream)
 {
 	const uint64_t key = key_of(claim);
 	struct claim_stamp_record *r;
@@ -132,14 +151,16 @@ void claim_stamps_note_extension(struct claim_stamps *s, const struct claim_chan
 	if (s->sets == NULL)
 		s->sets = mem_zalloc(CLAIM_STAMP_SETS * sizeof(s->sets[0]));
 	r = record_for(s, key);
+	/* A forgotten request may have been a release. */
 	if (r->key != key)
-		r->barrier = r->count; /* A forgotten request may have been a release. */
-	*r = (struct claim_stamp_record){key, ++s->count, r->barrier, stream, 0};
-}
-
-void claim_stamps_note(struct claim_stamps *s, const struct claim_change *claim,
-		       struct stream_id stream)
-{
-	claim_stamps_note_extension(s, claim, stream);
-	record_for(s, key_of(claim))->barrier = s->count;
+		*r = (struct claim_stamp_record){.key = key, .barrier = r->count, .turn = r->count};
+	r->count = ++s->count;
+	r->stream = stream;
+	r->pause.until = 0;
+	if (kind == ENTRY_EXTEND)
+		return;
+	r->barrier = r->count;
+	if (kind == ENTRY_UNCLAIM || !r->is_claimed)
+		r->turn = r->count;
+	r->is_claimed = kind == ENTRY_CLAIM;
 }

@@ -8,11 +8,11 @@
  * other request is refused with a new stamp. A sender that still wants it sends it again, whereas
  * nobody does so for a late copy.
  *
- * Many workers may extend one claim, and a distant sender would then never have a current stamp.
- * Extensions do not conflict with each other, so one with a recent stamp passes those that have
- * overtaken it. A claim or a release must not, because their senders may rely on the outcome. It is
- * refused, and the extensions pause until it has been sent again. The count keeps up with the
- * clock, and so shows a stamp's age.
+ * Many workers may renew one claim, by extending it or by repeating its request, and a distant
+ * sender would then never have a current stamp. Extensions do not conflict with each other, so one
+ * with a recent stamp passes those that have overtaken it. No other request passes, because its
+ * sender may rely on the outcome. It is refused, and the renewals of other senders pause until it
+ * has been sent again. The count keeps up with the clock, and so shows a stamp's age.
  *
  * Nothing is replicated, because a stamp is valid only in its epoch. The table has a fixed size,
  * and a forgotten record costs at most one more round trip. test/model/claim_stamps.c is the model.
@@ -44,17 +44,18 @@ bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_cha
 /* Returns whether the stamp is recent, and only extensions have been accepted since. */
 bool claim_stamp_trails_extensions(const struct claim_stamps *s, const struct claim_change *claim,
 				   struct wire_stamp stamp);
-/* Pauses the extensions for the sender of such a stamp, at most for `limit_ns`. */
-void claim_extensions_pause(struct claim_stamps *s, const struct claim_change *claim,
-			    struct wire_stamp stamp, int64_t limit_ns);
-bool claim_extensions_are_paused(const struct claim_stamps *s, const struct claim_change *claim);
+/* If the stamp is recent, and only renewals have been accepted since, this pauses them for its
+ * sender, at most for `limit_ns`. Refuse the request with the next claim_stamp_now(). */
+void claim_renewals_pause(struct claim_stamps *s, const struct claim_change *claim,
+			  struct stream_id stream, struct wire_stamp stamp, int64_t limit_ns);
+/* Returns whether a renewal of this sender must wait for the request of another one. */
+bool claim_renewals_are_paused(const struct claim_stamps *s, const struct claim_change *claim,
+			       struct stream_id stream, struct wire_stamp stamp);
 /* Returns whether this is the stamp of the latest accepted request about the claim. */
 bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_change *claim,
 			   struct wire_stamp stamp);
-/* These two note an accepted extension, or another request, with or without a stamp. */
-void claim_stamps_note_extension(struct claim_stamps *s, const struct claim_change *claim,
-				 struct stream_id stream);
-void claim_stamps_note(struct claim_stamps *s, const struct claim_change *claim,
-		       struct stream_id stream);
+/* Notes an accepted request, with or without a stamp. */
+void claim_stamps_note(struct claim_stamps *s, enum entry_kind kind,
+		       const struct claim_change *claim, struct stream_id stream);
 
 #endif

@@ -48,15 +48,25 @@ static bool stamp_admits(struct master *m, const struct inbound *in, const struc
 
 	if (claim_stamp_is_current(&m->claims.stamps, c, in->stream, stamp))
 		return true;
-	if (!claim_stamp_trails_extensions(&m->claims.stamps, c, stamp))
-		return false;
-	if (d->entry.kind == ENTRY_EXTEND)
+	if (d->entry.kind == ENTRY_EXTEND &&
+	    claim_stamp_trails_extensions(&m->claims.stamps, c, stamp))
 		return true;
 	/* The request may be a late copy, for which the claim must not expire. */
 	if (d->claim != NULL)
 		limit_ns = (d->claim->claim->deadline_ms - c->clock_ms) * NS_PER_MS / 2;
-	claim_extensions_pause(&m->claims.stamps, c, stamp, limit_ns);
+	claim_renewals_pause(&m->claims.stamps, c, in->stream, stamp, limit_ns);
 	return false;
+}
+
+/* Answers the call if it must give way to a request that renewals have overtaken. */
+static bool renewal_yields(struct master *m, const struct inbound *in, const struct draft *d)
+{
+	if (!claim_renewals_are_paused(&m->claims.stamps, &d->entry.claim, in->stream,
+				       in->r->claim.stamp))
+		return false;
+	claim_reply_retry(m, in->call, in->r->kind,
+			  "another request about this claim goes first; send the request again");
+	return true;
 }
 
 /* Fills in the fields that the three entries share. On failure it answers the call. */
@@ -138,10 +148,8 @@ static void draft_propose(struct master *m, struct inbound *in, struct draft *d)
 		lock_delay_end_if_over(m, in->at, d->node);
 	if (d->entry.kind == ENTRY_CLAIM && d->claim != NULL)
 		claim_caller_returns(m, claim_waiter_find(&m->claims.waiters, d->claim->id));
-	if (d->entry.kind != ENTRY_EXTEND)
-		claim_stamps_note(&m->claims.stamps, &d->entry.claim, in->stream);
-	else if (asked->fencing_token != WIRE_CLAIM_LEAVE_TOKEN)
-		claim_stamps_note_extension(&m->claims.stamps, &d->entry.claim, in->stream);
+	if (d->entry.kind != ENTRY_EXTEND || asked->fencing_token != WIRE_CLAIM_LEAVE_TOKEN)
+		claim_stamps_note(&m->claims.stamps, d->entry.kind, &d->entry.claim, in->stream);
 	q->admission.latest_origin = propose(m, in->at, &d->entry);
 	c = call_pend(m, in, q->admission.latest_origin);
 	quota_call(c, q, QUOTA_PENDING);
@@ -191,9 +199,10 @@ void claim_request(struct master *m, struct inbound *in)
 	struct draft d;
 	struct claim_change *c = &d.entry.claim;
 
-	/* Without a plan, the entry cannot create a claim, even if a release precedes it. */
+	/* Without a plan, the entry cannot create a claim, even if a release precedes it. A
+	 * request that continues a wait does not yield, because the lock would pass it over. */
 	if (!draft_begin(m, in, ENTRY_CLAIM, &d) ||
-	    (asked->place == 0 && !draft_plan_creation(m, in, &d)))
+	    (asked->place == 0 && (renewal_yields(m, in, &d) || !draft_plan_creation(m, in, &d))))
 		return;
 	c->mode = asked->mode == WIRE_LOCK_SHARED ? LOCK_SHARED : LOCK_EXCLUSIVE;
 	c->try_only = asked->try_only;
@@ -214,7 +223,7 @@ static void grant_undo(struct master *m, const struct inbound *in, struct draft 
 	if (!claim_stamp_is_latest(&m->claims.stamps, &d->entry.claim, in->r->claim.undoes))
 		return;
 	d->entry.kind = ENTRY_UNCLAIM;
-	claim_stamps_note(&m->claims.stamps, &d->entry.claim, in->stream);
+	claim_stamps_note(&m->claims.stamps, ENTRY_UNCLAIM, &d->entry.claim, in->stream);
 	propose(m, in->at, &d->entry);
 }
 
@@ -229,12 +238,8 @@ void extend_request(struct master *m, struct inbound *in)
 		reply_error(m, in->call, MESSAGE_EXTEND, ERROR_LOCK_LOST, NULL);
 		return;
 	}
-	if (claim_extensions_are_paused(&m->claims.stamps, &d.entry.claim)) {
-		claim_reply_retry(
-			m, in->call, MESSAGE_EXTEND,
-			"another request about this claim goes first; send the request again");
+	if (renewal_yields(m, in, &d))
 		return;
-	}
 	d.entry.claim.token.n = in->r->claim.fencing_token;
 	draft_propose(m, in, &d);
 }

@@ -440,7 +440,7 @@ static bool may_still_create(struct master *m, const struct entry *e)
  * Requests that were accepted later may now precede this one in the log. */
 static void claim_refresh(struct master *m, struct claim_change *c)
 {
-	claim_stamps_note(&m->claims.stamps, c, (struct stream_id){0});
+	claim_stamps_note(&m->claims.stamps, ENTRY_CLAIM, c, (struct stream_id){0});
 	c->clock_ms = claim_clock_ms(&m->claims.clock, m->session_now_ns);
 	c->creates = c->creates && parent_is_checked(m, c->path) &&
 		     creation_allowed(m, c->principal, c->path, NULL);

@@ -84,11 +84,46 @@ static void extensions_pause_for_a_release_that_they_have_overtaken(void **state
 		done(w, MESSAGE_EXTEND, "a");
 		stamp = expect_stale(w, 2, MESSAGE_UNCLAIM, "a", stamp);
 		world_pass(w, 500 * NS_PER_MS);
-		assert_int_equal(stamped(w, 1, MESSAGE_EXTEND, "a", stamp)->error,
+		assert_int_equal(stamped(w, 1, MESSAGE_EXTEND, "a", current(w))->error,
 				 ERROR_UNAVAILABLE);
 	}
 	assert_true(stamped(w, 2, MESSAGE_UNCLAIM, "a", stamp)->unclaim.released);
 	assert_int_equal(stamped(w, 1, MESSAGE_EXTEND, "a", current(w))->error, ERROR_LOCK_LOST);
+}
+
+static void repeated_claims_pause_for_any_request_that_they_have_overtaken(void **state)
+{
+	static const enum message_kind kinds[] = {MESSAGE_EXTEND, MESSAGE_CLAIM, MESSAGE_UNCLAIM};
+	struct world *w = *state;
+
+	for (uint64_t i = 0; i < 6; i++) {
+		const uint64_t far = i % 2 * 2; /* Without a stream, the stamp names the sender. */
+		const enum message_kind kind = kinds[i / 2];
+		const struct wire_stamp first = done(w, MESSAGE_CLAIM, "a")->stamp;
+		struct wire_stamp stamp;
+
+		world_pass(w, 150 * NS_PER_MS);
+		done(w, MESSAGE_CLAIM, "a");
+		stamp = expect_stale(w, far, kind, "a", first);
+		world_pass(w, 150 * NS_PER_MS);
+		assert_int_equal(stamped(w, 1, MESSAGE_CLAIM, "a", current(w))->error,
+				 ERROR_UNAVAILABLE);
+		assert_int_equal(stamped(w, far, kind, "a", stamp)->error, ERROR_OK);
+		done(w, MESSAGE_CLAIM, "a");
+		world_pass(w, CLAIM_STAMP_RECENT_NS);
+		expect_stale(w, far, kind, "a", stamp);
+	}
+}
+
+static void a_late_copy_from_before_the_claim_pauses_nothing(void **state)
+{
+	struct world *w = *state;
+	const struct wire_stamp before = current(w);
+
+	done(w, MESSAGE_CLAIM, "a");
+	expect_stale(w, 2, MESSAGE_CLAIM, "a", before);
+	expect_stale(w, 2, MESSAGE_UNCLAIM, "a", before);
+	done(w, MESSAGE_EXTEND, "a");
 }
 
 static void a_failover_voids_all_stamps(void **state)
@@ -136,14 +171,14 @@ static void a_forgotten_claim_stays_protected(void **state)
 
 	claim_stamps_reset(&s, (struct epoch){1});
 	before = claim_stamp_now(&s);
-	claim_stamps_note(&s, &claim, (struct stream_id){2});
+	claim_stamps_note(&s, ENTRY_UNCLAIM, &claim, (struct stream_id){2});
 	for (uint32_t i = 0; i < 10 * CLAIM_STAMP_SETS * CLAIM_STAMP_WAYS; i++) {
 		snprintf(id, sizeof(id), "%u", i);
 		other.id = bytes_of_text(id);
-		claim_stamps_note(&s, &other, (struct stream_id){1});
+		claim_stamps_note(&s, ENTRY_CLAIM, &other, (struct stream_id){1});
 		assert_false(claim_stamp_is_current(&s, &claim, (struct stream_id){1}, before));
 	}
-	claim_stamps_note_extension(&s, &claim, (struct stream_id){2});
+	claim_stamps_note(&s, ENTRY_EXTEND, &claim, (struct stream_id){2});
 	assert_false(claim_stamp_trails_extensions(&s, &claim, before));
 	assert_true(claim_stamp_is_current(&s, &claim, (struct stream_id){1}, claim_stamp_now(&s)));
 	claim_stamps_reset(&s, (struct epoch){0});
@@ -156,6 +191,8 @@ int main(void)
 		TEST(a_request_without_a_stamp_counts_before_it_is_applied),
 		TEST(only_a_recent_stamp_passes_extensions),
 		TEST(extensions_pause_for_a_release_that_they_have_overtaken),
+		TEST(repeated_claims_pause_for_any_request_that_they_have_overtaken),
+		TEST(a_late_copy_from_before_the_claim_pauses_nothing),
 		TEST(a_failover_voids_all_stamps),
 		TEST(a_grant_is_undone_unless_another_request_has_followed),
 		cmocka_unit_test(a_forgotten_claim_stays_protected),
