@@ -8,6 +8,8 @@
  * If the first byte says so, the cell has ACLs, and each request names its principal. No reply to
  * the stranger may then name a secret lock or its owner, whatever cursor it sends.
  */
+#include <stdio.h>
+
 #include "cell_help.h"
 
 #include "master/master.h"
