@@ -153,9 +153,8 @@ void print_own_cycles(const struct waits *w)
 	}
 	if (w->graph.own_cycle_count == 0)
 		return;
-	line_add(
-		"The cell cannot see threads, so long holds look the same. If the process is stuck, "
-		"examine its threads.");
+	line_add("The cell cannot see threads, so long holds look the same. If the process is "
+		 "stuck, examine its threads.");
 	line_end(0);
 }
 

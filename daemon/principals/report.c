@@ -41,7 +41,7 @@ static bool is_expiring(const struct principal_row *r, const struct principals_q
 
 	if (until_unix_s < now_unix_s || until_unix_s - now_unix_s >= q->warning_s)
 		return false;
-	/* Such a certificate would be reported from its first moment, and so would its successor. */
+	/* Such a certificate would be reported from the start, and so would its successor. */
 	if (life_s > 0 && life_s <= q->warning_s)
 		return false;
 	if (r->connected.until_unix_s != 0)

@@ -83,8 +83,8 @@ bool tls_policy_apply(SSL_CTX *c)
 	char list[sizeof(groups)];
 
 	CHECK(pthread_once(&once, choose) == 0);
-	/* OpenSSL 3.0 gets ready for all groups that it knows, which takes longer than the rest of a
-	 * handshake. */
+	/* OpenSSL 3.0 gets ready for all groups that it knows, which takes longer than the rest of
+	 * a handshake. */
 	(void)SSL_CTX_set1_groups_list(c, (char *)memcpy(list, groups, sizeof(groups)));
 	return SSL_CTX_set_cipher_list(c, ciphers != NULL ? ciphers : CIPHERS) == 1;
 }

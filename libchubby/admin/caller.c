@@ -63,8 +63,8 @@ enum error caller_call(struct caller *c, const struct request *r, int64_t timeou
 	pthread_mutex_lock(&c->mutex);
 	transport_enter(c->transport);
 	asked = ask(c, r, timeout_ns, &ev);
-	/* The connection's certificate has expired or lost its CA, so the request had no effect. The
-	 * transport now makes a new connection, for which it reads the files again. */
+	/* The connection's certificate has expired or lost its CA, so the request had no effect.
+	 * The transport now makes a new connection, for which it reads the files again. */
 	if (ev.answered && ev.reply.error == ERROR_UNAUTHENTICATED && c->was_accepted) {
 		arena_release(&ev.arena);
 		asked = ask(c, r, timeout_ns, &ev);

@@ -162,7 +162,8 @@ def vet():
 def own_tests():
     """the module's tests pass on real cells, under the race detector"""
     go.driver()
-    said = go.run("go", "test", "-count=1", "-vet=off", "-v", "-parallel=4", "-skip", CROWD, "./...")
+    said = go.run("go", "test", "-count=1", "-vet=off", "-v", "-parallel=4", "-skip", CROWD,
+                  "./...")
     print(*re.findall(r"\d+ locks take.*", said))
 
 

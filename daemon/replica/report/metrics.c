@@ -116,10 +116,11 @@ static void add_waits(const struct readings *v, struct web_metric_list *list)
 	for (uint32_t i = 0; i == 0 || i < v->wait_directories.count; i++) {
 		struct web_metric *m = web_gauge(
 			list, "directory_longest_hold_seconds",
-			"On the master, the age of the oldest current hold in each directory of the "
-			"setting `wait-alert-directories`, excluding [leaders and "
-			"shards](alerts.md#chubbylonghold). The `directory` label omits `/ls/CELL`. An update takes "
-			"about a second for every 4,000 held locks in these directories.",
+			"On the master, the age of the oldest current hold in each directory of "
+			"the setting `wait-alert-directories`, excluding [leaders and "
+			"shards](alerts.md#chubbylonghold). The `directory` label omits "
+			"`/ls/CELL`. An update takes about a second for every 4,000 held locks "
+			"in these directories.",
 			(double)v->holds.longest_ms[i] / 1000);
 
 		web_metric_label(m, "directory", v->wait_directories.paths[i]);

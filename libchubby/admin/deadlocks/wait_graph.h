@@ -29,7 +29,7 @@ struct graph_party {
 	bool is_first;         /* of its lock */
 	bool is_exclusive, is_probe;
 	bool holds;
-	bool is_doubted; /* it has not persisted; the search extends this to a holder's whole lock */
+	bool is_doubted; /* it has not persisted; the search extends this to the whole lock */
 
 	/* The graph sets the rest. */
 	uint32_t session;         /* an index of the graph's sessions */

@@ -33,7 +33,8 @@ LASTING_S = 6
 
 
 def shorten(rules):
-    for threshold in "deadlock_oldest_seconds) > 300", "wait_seconds) > 300", "hold_seconds) > 3600":
+    for threshold in ("deadlock_oldest_seconds) > 300", "wait_seconds) > 300",
+                      "hold_seconds) > 3600"):
         assert threshold in rules
         rules = rules.replace(threshold, f"{threshold.rpartition(' ')[0]} {LASTING_S}")
     return rules
@@ -77,7 +78,8 @@ class Busy(types.SimpleNamespace):
         return cells.wait_for("the page's board", read)
 
     def problems(self):
-        return {(f["about"], f["verdict"]) for f in doctor.doctor(self.c)[2] if f["verdict"] != "ok"}
+        return {(f["about"], f["verdict"]) for f in doctor.doctor(self.c)[2]
+                if f["verdict"] != "ok"}
 
     def assert_progress(self):
         before = [p.lines() for p in self.workers]
@@ -94,19 +96,20 @@ def start_traffic(b, drivers):
     b.idle += [b.start(*driver, "lead", f"{SERVICES}/api", f"{SERVICES}/file", LEASE_MS="12000")
                for driver in drivers]
     b.idle += [b.python("services", SERVICES, str(ELECTIONS)) for _ in range(2)]
-    pair = [b.python("roles", f"{SERVICES}/{own}", f"{SERVICES}/{other}") for own, other in ("ab", "ba")]
+    pair = [b.python("roles", f"{SERVICES}/{own}", f"{SERVICES}/{other}")
+            for own, other in ("ab", "ba")]
     cells.wait_for("both leaders", lambda: all(p.lines() for p in pair))
     for p in pair:
         print(file=p.stdin, flush=True)
     b.idle += pair + [b.start(cells.CHUBBY, "queue", "work", f"{WORK}/mail", "--", "true")
                       for _ in range(2)]
     standbys = len(drivers) + ELECTIONS + len(pair)
-    cells.wait_for("the standbys", lambda: sum(
-        row["standbys"] for row in b.ask("top", "--limit", "0", SERVICES)["locks"]) == standbys, 60, 1)
+    cells.wait_for("the standbys", lambda: standbys == sum(
+        row["standbys"] for row in b.ask("top", "--limit", "0", SERVICES)["locks"]), 60, 1)
     b.workers = [b.python("server", STOCK) for _ in range(3)] + [
         b.python("pool", f"{WORK}/pool"),
         b.every_second(f"lock --try --quiet {CRON}/report -- sleep 0.2"),
-        b.every_second(f"claim --quiet --id $(date +%s%N) --for 1s {WORK}/tick >/dev/null")]
+        b.every_second(f"claim --id $(date +%s%N) --for 1s {WORK}/tick >/dev/null")]
     b.assert_progress()
 
 
@@ -204,7 +207,8 @@ def hot_key(b):
     """top names the key that has most waiters of its directory"""
     p = b.python("hot_key", f"{STOCK}/order-4711")
     row = cells.wait_for("the hot key", lambda: next((
-        row for row in b.ask("top")["locks"][:1] if (row["hot_key"] or {}).get("waiters") == 11), 0))
+        row for row in b.ask("top")["locks"][:1]
+        if (row["hot_key"] or {}).get("waiters") == 11), 0))
     assert (row["path"], row["hot_key"]["path"]) == (STOCK, f"{STOCK}/order-4711")
     assert f"hot-key   {STOCK}/order-4711" in b.c.chubby("top").stdout.splitlines()[2]
     rows = cells.wait_for("the page", lambda: [
@@ -223,7 +227,8 @@ def deadlocks(b):
     assert board["circle_count"] == 0 and board["possible"][0]["links"][0]["pid"] == threads.pid
     assert "ChubbyDeadlock" not in b.prometheus.alarms(ever=True)
     jobs = [b.job(f"{TEAM}/{own}", f"job-{own}", "--", "sh", "-c",
-                  f"read go; exec {cells.CHUBBY} lock {TEAM}/{other}") for own, other in ("pq", "qp")]
+                  f"read go; exec {cells.CHUBBY} lock {TEAM}/{other}")
+            for own, other in ("pq", "qp")]
     for p in jobs:
         print(file=p.stdin, flush=True)
     for name in "pq":

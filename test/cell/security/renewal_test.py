@@ -232,7 +232,8 @@ def outage_after_bad_renewal():
         for i in c.first_machines():
             c.renew(i, "peer-port", [leaf(f"replica/{i}", c.issuers["peer-port"])])
             c.start(i)
-        cells.wait_for("the cause", lambda: "append that CA" in c.chubby("status", check=False).stderr)
+        cells.wait_for("the cause",
+                       lambda: "append that CA" in c.chubby("status", check=False).stderr)
         assert c.chubby("status", check=False).returncode == 69
         c.renew_all()
         c.wait_whole()
@@ -328,7 +329,7 @@ def system_policy():
                                       "-tls1_2 -cipher ECDHE-ECDSA-AES256-SHA")
                 if "Ciphersuite:" in subprocess.run(
                     ["openssl", "s_client", "-brief", "-connect", address, *option.split()],
-                    input="", capture_output=True, text=True, check=False).stderr]
+                    input="", capture_output=True, text=True, errors="replace", check=False).stderr]
 
     def restart(*lists):
         c.stop(1)
