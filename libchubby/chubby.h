@@ -524,6 +524,7 @@ CHUBBY_API void chubby_changes_free(struct chubby_changes *changes);
 
 /* ---- locks ---------------------------------------------------------------------------------- */
 
+/* In the options below, -1 also means NOT to wait, so do not use CHUBBY_WAIT_FOREVER there. */
 #define CHUBBY_LOCK_DELAY_DEFAULT (-1)
 /* Largest size of a sequencer; a buffer needs one byte more, for the NUL. */
 #define CHUBBY_SEQUENCER_MAX_BYTES 1536

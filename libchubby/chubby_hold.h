@@ -1,12 +1,14 @@
 /*
- * Holds a lock of a chubby cell, without callbacks. chubby_hold(3) has the details and examples.
+ * Holds locks of a chubby cell, and follows its files and leaders, without callbacks.
+ * chubby_hold(3) and chubby_follower_new(3) have the details and examples.
  *
  * A *client* opens sessions as they are needed. A *hold* is one acquisition of one lock. Once a
  * hold is lost, it stays lost; acquire the lock again to get a new hold with a new fencing token.
  *
- * Any thread may call any function, but an object must not be in use while it is freed. A client
- * and its holds can be freed in any order. They stay with the parent after a fork(). `ret_error`
- * may be NULL. For `wait_ms`, -1 means no limit, and 0 or another negative number means no wait.
+ * Any thread may call any function, but an object must not be in use while it is freed. A client,
+ * its holds and its followers can be freed in any order. They stay with the parent after a fork().
+ * `ret_error` may be NULL. For `wait_ms`, -1 means no limit, and 0 or another negative number means
+ * no wait.
  */
 #ifndef CHUBBY_HOLD_API_H
 #define CHUBBY_HOLD_API_H
@@ -19,16 +21,19 @@ extern "C" {
 
 struct chubby_client;
 struct chubby_hold;
+struct chubby_follower;
 
 /* Creates a client with a copy of `config`, or with the defaults if that is NULL. This never fails:
- * the first acquire connects. All holds of a client share one session. */
+ * the first use connects. All calls of a client share one session. */
 CHUBBY_API struct chubby_client *chubby_client_new(const struct chubby_config *config);
 /* Cancels all present and future waits of the client. It is safe in a signal handler. Locks stay
  * held until they are released. NULL is allowed. */
 CHUBBY_API void chubby_client_cancel(struct chubby_client *client);
-/* The session ends once the client and all its holds are freed. NULL is allowed. */
+/* The session ends once the client and all its holds and followers are freed. NULL is allowed. */
 CHUBBY_API void chubby_client_free(struct chubby_client *client);
 
+/* Use these two only with this header. In the struct chubby_acquire_options of chubby.h,
+ * CHUBBY_WAIT_FOREVER means NOT to wait, and CHUBBY_NO_LOCK_DELAY is invalid. */
 #define CHUBBY_WAIT_FOREVER (-1)
 #define CHUBBY_NO_LOCK_DELAY (-2)
 
@@ -89,6 +94,54 @@ CHUBBY_API enum chubby_code chubby_hold_release(struct chubby_hold *hold,
 /* Releases the lock if necessary, and frees the hold. With the option `background`, this waits for
  * the cell only if it ends the session. NULL is allowed. */
 CHUBBY_API void chubby_hold_free(struct chubby_hold *hold);
+
+/* ---- files and leaders ---------------------------------------------------------------------- */
+
+/* Reads the present contents of a file, through outages and expired sessions. Free them with
+ * chubby_contents_free(), which is also allowed after a failure. UNAVAILABLE: no master answered
+ * within `wait_ms`, or in 3 seconds if that is longer. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_client_read(struct chubby_client *client,
+							       const char *path, int64_t wait_ms,
+							       struct chubby_contents *ret_contents,
+							       struct chubby_error *ret_error);
+
+/* Writes a file only if the lock is held at that instant. The file and its parents are created if
+ * they are missing. Cancelling has no effect, so a leader can still save its last checkpoint.
+ *
+ * LOCK_LOST, NOT_HELD: nothing was written. OUTCOME_UNKNOWN: the cell did not answer within
+ * `wait_ms` (at least 3 seconds), or before the hold ended. The write then takes effect while the
+ * cell still reserves the lock for this hold, or not at all. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_hold_write(struct chubby_hold *hold,
+							      const char *path, const void *data,
+							      size_t size_bytes, int64_t wait_ms,
+							      struct chubby_error *ret_error);
+
+enum chubby_follow {
+	CHUBBY_FOLLOW_FILE = 1,   /* The value is its contents, and the version their generation. */
+	CHUBBY_FOLLOW_LEADER = 2, /* The value is the address, and the version the fencing token. */
+};
+
+/* Begins to follow a file, or the leader of an election, in the background. Neither the path nor
+ * the cell has to be there yet. On failure, *ret_follower is NULL. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_follower_new(
+	struct chubby_client *client, enum chubby_follow kind, const char *path,
+	struct chubby_follower **ret_follower, struct chubby_error *ret_error);
+/* Waits for the first value, or for one that differs from the last that was returned. Versions in
+ * between may be skipped. Free the value as after chubby_client_read(). `ret_version` may be NULL.
+ * While nobody leads, the value is "" and the version 0.
+ *
+ * DEADLINE_EXCEEDED: there is nothing new, which is also the result during an outage. CANCELLED.
+ * Any other error, such as NOT_FOUND for a missing file, is returned once; following continues. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_follower_next(struct chubby_follower *follower,
+								 int64_t wait_ms,
+								 struct chubby_contents *ret_value,
+								 uint64_t *ret_version,
+								 struct chubby_error *ret_error);
+/* These do the same as chubby_hold_fd() and chubby_hold_cancel(), for chubby_follower_next(). */
+CHUBBY_API int chubby_follower_fd(struct chubby_follower *follower);
+CHUBBY_API void chubby_follower_cancel(struct chubby_follower *follower);
+/* NULL is allowed. */
+CHUBBY_API void chubby_follower_free(struct chubby_follower *follower);
 
 #ifdef __cplusplus
 }

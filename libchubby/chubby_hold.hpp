@@ -10,6 +10,7 @@
 #include <chrono>
 #include <memory>
 #include <string>
+#include <string_view>
 #if __has_include(<version>)
 #include <version>
 #endif
@@ -55,6 +56,114 @@ constexpr int64_t lock_delay(std::chrono::milliseconds delay) noexcept
 {
 	return delay.count() > 0 ? delay.count() : CHUBBY_NO_LOCK_DELAY;
 }
+
+namespace detail
+{
+/* C would cut a path at a NUL, and use another node. */
+inline bool path_is_whole(const std::string &path, chubby_error *ret_error) noexcept
+{
+	if (path.find('\0') == std::string::npos)
+		return true;
+	if (ret_error != nullptr)
+		*ret_error = {CHUBBY_INVALID_PATH, "the path contains a NUL character"};
+	return false;
+}
+} // namespace detail
+
+/* The contents of a file, or the address of a leader. It is false after a failure. */
+class [[nodiscard]] value
+{
+      public:
+	explicit operator bool() const noexcept
+	{
+		return data_ != nullptr;
+	}
+	const chubby_error &error() const noexcept
+	{
+		return error_;
+	}
+	/* The text is valid for as long as this object. */
+	std::string_view text() const noexcept
+	{
+		return data_ != nullptr ? std::string_view(data_.get(), size_) : std::string_view();
+	}
+	/* A follower sets this to the generation of the file, or to the token of the leader. */
+	uint64_t version() const noexcept
+	{
+		return version_;
+	}
+
+      private:
+	friend class client;
+	friend class follower;
+	struct deleter {
+		void operator()(char *data) const noexcept
+		{
+			chubby_contents contents{data, 0};
+
+			chubby_contents_free(&contents);
+		}
+	};
+	void take(const chubby_contents &contents) noexcept
+	{
+		data_.reset(static_cast<char *>(contents.data));
+		size_ = contents.size_bytes;
+	}
+	std::unique_ptr<char, deleter> data_;
+	size_t size_ = 0;
+	uint64_t version_ = 0;
+	chubby_error error_{};
+};
+
+/* Follows a file or a leader. If it could not be created, next() returns that error. */
+class [[nodiscard]] follower
+{
+      public:
+	value next(timeout limit = forever) const noexcept
+	{
+		chubby_contents contents{};
+		value v;
+
+		if (error_.code != CHUBBY_OK)
+			v.error_ = error_;
+		else if (chubby_follower_next(get(), limit.ms(), &contents, &v.version_,
+					      &v.error_) == CHUBBY_OK)
+			v.take(contents);
+		return v;
+	}
+#ifdef __cpp_lib_jthread
+	/* A stop request during the wait has the effect of cancel(). */
+	value next(const std::stop_token &stop, timeout limit = forever) const noexcept
+	{
+		const std::stop_callback on_stop(stop, [this] { cancel(); });
+
+		return next(limit);
+	}
+#endif
+	int fd() const noexcept
+	{
+		return chubby_follower_fd(get());
+	}
+	void cancel() const noexcept
+	{
+		chubby_follower_cancel(get());
+	}
+	chubby_follower *get() const noexcept
+	{
+		return follower_.get();
+	}
+
+      private:
+	friend class client;
+	struct deleter {
+		void operator()(chubby_follower *f) const noexcept
+		{
+			chubby_follower_free(f);
+		}
+	};
+	std::unique_ptr<chubby_follower, deleter> follower_;
+	chubby_error error_{};
+};
 
 /* One acquisition of a lock. The destructor releases it. */
 class [[nodiscard]] hold
@@ -115,6 +224,15 @@ class [[nodiscard]] hold
 		return wait(limit, ret_error);
 	}
 #endif
+	[[nodiscard]] chubby_code write(const std::string &path, std::string_view data,
+					timeout limit = forever,
+					chubby_error *ret_error = nullptr) const noexcept
+	{
+		if (!detail::path_is_whole(path, ret_error))
+			return CHUBBY_INVALID_PATH;
+		return chubby_hold_write(get(), path.c_str(), data.data(), data.size(), limit.ms(),
+					 ret_error);
+	}
 	chubby_code release(chubby_error *ret_error = nullptr) const noexcept
 	{
 		return chubby_hold_release(get(), ret_error);
@@ -140,7 +258,7 @@ class [[nodiscard]] hold
 	chubby_error error_{};
 };
 
-/* The source of holds, which may outlive it. */
+/* The source of holds and followers, which may outlive it. */
 class client
 {
       public:
@@ -157,11 +275,9 @@ class client
 		chubby_hold *granted = nullptr;
 		hold h;
 
-		/* C would cut the path at a NUL, and lock another node. */
-		if (path.find('\0') != std::string::npos)
-			h.error_ = {CHUBBY_INVALID_PATH, "the path contains a NUL character"};
-		else if (chubby_hold_acquire(get(), path.c_str(), limit.ms(), &how, &granted,
-					     &h.error_) == CHUBBY_OK)
+		if (detail::path_is_whole(path, &h.error_) &&
+		    chubby_hold_acquire(get(), path.c_str(), limit.ms(), &how, &granted,
+					&h.error_) == CHUBBY_OK)
 			h.hold_.reset(granted);
 		return h;
 	}
@@ -182,6 +298,25 @@ class client
 		return h;
 	}
 #endif
+	value read(const std::string &path, timeout limit = forever) const noexcept
+	{
+		chubby_contents contents{};
+		value v;
+
+		if (detail::path_is_whole(path, &v.error_) &&
+		    chubby_client_read(get(), path.c_str(), limit.ms(), &contents, &v.error_) ==
+			    CHUBBY_OK)
+			v.take(contents);
+		return v;
+	}
+	follower follow_file(const std::string &path) const noexcept
+	{
+		return follow(CHUBBY_FOLLOW_FILE, path);
+	}
+	follower follow_leader(const std::string &path) const noexcept
+	{
+		return follow(CHUBBY_FOLLOW_LEADER, path);
+	}
 	/* This is safe in a signal handler. */
 	void cancel() const noexcept
 	{
@@ -193,6 +328,16 @@ class client
 	}
 
       private:
+	follower follow(chubby_follow kind, const std::string &path) const noexcept
+	{
+		chubby_follower *made = nullptr;
+		follower f;
+
+		if (detail::path_is_whole(path, &f.error_) &&
+		    chubby_follower_new(get(), kind, path.c_str(), &made, &f.error_) == CHUBBY_OK)
+			f.follower_.reset(made);
+		return f;
+	}
 	struct deleter {
 		void operator()(chubby_client *c) const noexcept
 		{

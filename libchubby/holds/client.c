@@ -12,12 +12,15 @@
 #include "api/tool.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/os/complain.h"
 #include "base/os/thread.h"
+#include "holds/errand.h"
 #include "support/config.h"
 
 #define CONFIRM_MS 2000
 /* After one timeout, a program that is shutting down does not wait as long again. */
 #define CONFIRM_AGAIN_MS 250
+#define BACKOFF_MAX_NS NS_PER_S
 #define SLEEP_MAX_NS (3600 * NS_PER_S)
 
 static void bell_ring(struct chubby_client *c)
@@ -43,9 +46,10 @@ static void on_session(void *connection, enum chubby_session_event event, enum c
 	bell_ring(k->client);
 }
 
-enum chubby_code hold_connect(struct chubby_hold *h, struct chubby_error *ret_error)
+enum chubby_code hold_connection_get(struct chubby_client *c,
+				     struct hold_connection **ret_connection,
+				     struct chubby_error *ret_error)
 {
-	struct chubby_client *c = h->client;
 	struct hold_connection *k = c->connections;
 
 	if (k == NULL || chubby_session_is_expired(k->cell)) {
@@ -61,7 +65,7 @@ enum chubby_code hold_connect(struct chubby_hold *h, struct chubby_error *ret_er
 		LL_PREPEND(c->connections, k);
 	}
 	k->users++;
-	h->connection = k;
+	*ret_connection = k;
 	return CHUBBY_OK;
 }
 
@@ -109,6 +113,34 @@ static void connections_free(struct hold_connection *k)
 		free(k);
 		k = next;
 	}
+}
+
+/* ---- retries -------------------------------------------------------------------------------- */
+
+bool hold_client_retries(const struct chubby_client *c, enum chubby_code code, int64_t until_ns)
+{
+	/* A proxy without a backend looks like a server that requires TLS, and an expired
+	 * certificate may be renewed. */
+	if (code == CHUBBY_UNAUTHENTICATED)
+		return until_ns == TIME_NEVER && atomic_load(&c->has_connected);
+	return code == CHUBBY_UNAVAILABLE || code == CHUBBY_SESSION_EXPIRED ||
+	       code == CHUBBY_OUTCOME_UNKNOWN || code == CHUBBY_HANDLE_STALE ||
+	       code == CHUBBY_LOCK_LOST;
+}
+
+/* With a wrong address, the program would otherwise hang without any explanation. */
+void hold_client_warn(struct chubby_client *c, const struct chubby_error *e, int64_t until_ns)
+{
+	if ((e->code == CHUBBY_UNAVAILABLE || e->code == CHUBBY_UNAUTHENTICATED) &&
+	    until_ns == TIME_NEVER && !c->has_warned) {
+		complain("libchubby", "%s (still trying)", e->message);
+		c->has_warned = true;
+	}
+}
+
+int64_t hold_backoff_next(int64_t backoff_ns)
+{
+	return time_earlier(2 * backoff_ns + HOLD_BACKOFF_MIN_NS, BACKOFF_MAX_NS);
 }
 
 /* ---- the thread ----------------------------------------------------------------------------- */
@@ -160,6 +192,8 @@ static void holds_serve(struct chubby_client *c)
 
 	while ((h = news_take(c, NULL)) != NULL)
 		hold_advance(h);
+	if (scans)
+		errands_cancel(c->errands, atomic_load(&c->is_cancelled));
 	if (!scans && now_ns < c->due_ns)
 		return;
 	for (h = c->holds; h != NULL; h = h->next) {
@@ -184,7 +218,7 @@ static void bell_await(struct chubby_client *c, int64_t until_ns)
 
 static bool is_unused(const struct chubby_client *c)
 {
-	return c->is_freed && c->holds == NULL;
+	return c->is_freed && c->holds == NULL && c->errands == NULL;
 }
 
 static void *client_run(void *client)
@@ -208,10 +242,8 @@ static void *client_run(void *client)
 	return NULL;
 }
 
-enum chubby_code hold_client_add(struct chubby_hold *h, struct chubby_error *ret_error)
+enum chubby_code hold_client_start(struct chubby_client *c, struct chubby_error *ret_error)
 {
-	struct chubby_client *c = h->client;
-
 	if (atomic_load(&c->bell) < 0) {
 		const int bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 
@@ -225,8 +257,16 @@ enum chubby_code hold_client_add(struct chubby_hold *h, struct chubby_error *ret
 		}
 		atomic_store(&c->bell, bell);
 	}
-	DL_APPEND(c->holds, h);
 	return CHUBBY_OK;
+}
+
+enum chubby_code hold_client_add(struct chubby_hold *h, struct chubby_error *ret_error)
+{
+	const enum chubby_code code = hold_client_start(h->client, ret_error);
+
+	if (code == CHUBBY_OK)
+		DL_APPEND(h->client->holds, h);
+	return code;
 }
 
 void hold_client_remove(struct chubby_hold *h)
@@ -255,6 +295,18 @@ bool hold_client_is_inherited(const struct chubby_client *c)
 	const pid_t pid = atomic_load(&c->pid);
 
 	return pid != 0 && pid != getpid();
+}
+
+enum chubby_code hold_client_check(const struct chubby_client *c, struct chubby_error *ret_error)
+{
+	if (c == NULL)
+		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
+				    "the client, hold or follower is NULL");
+	if (hold_client_is_inherited(c))
+		return error_report(ret_error, CHUBBY_INTERNAL,
+				    "this client and its holds belong to the parent process: call "
+				    "chubby_client_new() after fork()");
+	return CHUBBY_OK;
 }
 
 void hold_client_cancel(struct chubby_client *c, atomic_bool *flag)
@@ -302,6 +354,14 @@ int hold_client_enter(struct chubby_client *c)
 	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
 	pthread_mutex_lock(&c->mutex);
 	return cancel_state;
+}
+
+int hold_client_adopt(struct chubby_client *c)
+{
+	/* A program may daemonize between creating its client and using it. */
+	if (atomic_load(&c->pid) == 0)
+		atomic_store(&c->pid, getpid());
+	return hold_client_enter(c);
 }
 
 void hold_client_leave(struct chubby_client *c, int cancel_state)

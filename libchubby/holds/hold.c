@@ -3,8 +3,6 @@
 
 #include <errno.h>
 #include <string.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "api/api.h"
 #include "api/owner.h"
@@ -17,21 +15,9 @@
 /* A cancellation is noticed at most this late. */
 #define DIRECT_WAIT_MS 20
 
-static enum chubby_code client_check(const struct chubby_client *c, struct chubby_error *ret_error)
-{
-	if (c == NULL)
-		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
-				    "the client or the hold is NULL");
-	if (hold_client_is_inherited(c))
-		return error_report(ret_error, CHUBBY_INTERNAL,
-				    "this client and its holds belong to the parent process: call "
-				    "chubby_client_new() after fork()");
-	return CHUBBY_OK;
-}
-
 static enum chubby_code hold_check(const struct chubby_hold *h, struct chubby_error *ret_error)
 {
-	return client_check(h != NULL ? h->client : NULL, ret_error);
+	return hold_client_check(h != NULL ? h->client : NULL, ret_error);
 }
 
 /* ---- acquiring ------------------------------------------------------------------------------ */
@@ -86,16 +72,13 @@ static struct chubby_hold *hold_new(struct chubby_client *c, const char *path, i
 		h->wait_until_ns = now_ns + time_later(wait_ms, 0) * NS_PER_MS;
 	}
 	h->answer_until_ns = time_later(h->wait_until_ns, now_ns + CLIENT_TRY_NS);
-	h->fd = -1;
-	clock_condition_init(&h->changed);
+	hold_signal_init(&h->signal);
 	return h;
 }
 
 static void hold_destroy(struct chubby_hold *h)
 {
-	if (h->fd >= 0)
-		close(h->fd);
-	pthread_cond_destroy(&h->changed);
+	hold_signal_release(&h->signal);
 	free(h->path);
 	free(h->owner);
 	free(h->address);
@@ -181,7 +164,7 @@ static enum chubby_code hold_obtain(struct chubby_hold *h, struct chubby_error *
 		if (h->step < HOLD_STEP_HELD)
 			self_wait_check(h);
 		while (h->step < HOLD_STEP_HELD)
-			pthread_cond_wait(&h->changed, &h->client->mutex);
+			pthread_cond_wait(&h->signal.changed, &h->client->mutex);
 		h->is_grant_news = false;
 	}
 	if (h->step != HOLD_STEP_ENDED || chubby_hold_token(h) != 0)
@@ -195,7 +178,7 @@ enum chubby_code chubby_hold_acquire(struct chubby_client *c, const char *path, 
 				     struct chubby_hold **ret_hold, struct chubby_error *ret_error)
 {
 	const struct chubby_hold_options defaults = {0};
-	enum chubby_code code = client_check(c, ret_error);
+	enum chubby_code code = hold_client_check(c, ret_error);
 	struct chubby_hold *h;
 	int cancel_state;
 
@@ -208,10 +191,7 @@ enum chubby_code chubby_hold_acquire(struct chubby_client *c, const char *path, 
 		code = options_check(options, ret_error);
 	if (code != CHUBBY_OK)
 		return code;
-	/* A program may daemonize between creating its client and using it. */
-	if (atomic_load(&c->pid) == 0)
-		atomic_store(&c->pid, getpid());
-	cancel_state = hold_client_enter(c);
+	cancel_state = hold_client_adopt(c);
 	h = hold_new(c, path, wait_ms, options != NULL ? options : &defaults);
 	code = hold_obtain(h, ret_error);
 	if (code == CHUBBY_OK)
@@ -288,11 +268,7 @@ enum chubby_hold_state chubby_hold_wait(struct chubby_hold *h, int64_t wait_ms,
 	cancel_state = hold_client_enter(h->client);
 	hold_advance(h);
 	while (has_time && !hold_has_news(h)) {
-		if (wait_ms == CHUBBY_WAIT_FOREVER)
-			pthread_cond_wait(&h->changed, &h->client->mutex);
-		else
-			has_time = pthread_cond_timedwait(&h->changed, &h->client->mutex, &until) ==
-				   0;
+		has_time = hold_signal_await(&h->signal, h->client, wait_ms, &until);
 		hold_advance(h);
 	}
 	if (h->is_grant_news) {
@@ -313,9 +289,7 @@ int chubby_hold_fd(struct chubby_hold *h)
 		return -1;
 	}
 	cancel_state = hold_client_enter(h->client);
-	if (h->fd < 0)
-		h->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	fd = h->fd;
+	fd = hold_signal_fd(&h->signal);
 	failure = errno;
 	hold_advance(h);
 	hold_client_leave(h->client, cancel_state);

@@ -4,6 +4,10 @@
  *   client.c   a client, its connections, and the thread that serves its timers and cancellations
  *   steps.c    the state machine of one hold, from its first request to its end
  *   hold.c     the functions that the application calls on a hold
+ *   errand.c   runs the blocking steps of recipes in the client's session
+ *   files.c    reads, and writes that a hold guards
+ *   follower.c follows a file or a leader
+ *   signal.c   wakes the application
  *
  * One mutex guards a client and all its holds, and any thread that has it may advance a hold.
  * Nothing waits for the cell with that mutex. Discarding a call or closing a handle does wait for
@@ -20,6 +24,16 @@
 #include "base/time.h"
 #include "chubby_hold.h"
 
+#define HOLD_BACKOFF_MIN_NS (20 * NS_PER_MS)
+
+struct errand;
+
+struct hold_signal {
+	pthread_cond_t changed;
+	int fd; /* an eventfd, or -1 */
+	bool is_fd_readable;
+};
+
 /* A connection outlives its expiry for as long as holds use its handles and calls. */
 struct hold_connection {
 	struct chubby_client *client;
@@ -32,7 +46,7 @@ struct hold_connection {
 
 struct chubby_client {
 	struct chubby_config *config; /* owned */
-	_Atomic(pid_t) pid;           /* of the process that first acquired; 0: none has */
+	_Atomic(pid_t) pid;           /* of the process that first used the cell; 0: none has */
 	atomic_int bell;              /* an eventfd that wakes the thread; -1: there is no thread */
 	atomic_bool is_cancelled, has_connected;
 	atomic_bool wants_scan; /* Any hold may have changed. */
@@ -45,6 +59,7 @@ struct chubby_client {
 	int64_t due_ns;      /* No hold has an earlier timer. */
 	struct hold_connection *connections; /* owned; the newest first */
 	struct chubby_hold *holds;           /* borrowed from the application */
+	struct errand *errands;              /* borrowed; reads and followers */
 
 	pthread_mutex_t news_mutex; /* guards the next list; nothing else is locked under it */
 	struct chubby_hold *news;   /* the holds that callbacks have left to the thread */
@@ -89,9 +104,8 @@ struct chubby_hold {
 	bool is_released;
 	enum chubby_code release_code;
 	struct chubby_error error; /* why the hold has ended, or its latest attempt has failed */
-	pthread_cond_t changed;
-	int fd; /* an eventfd, or -1 */
-	bool is_fd_readable;
+	struct hold_signal signal;
+	struct errand *writes; /* borrowed; the end of the hold cancels them */
 
 	struct chubby_hold *prev, *next, *news_prev, *news_next;
 };
@@ -99,10 +113,14 @@ struct chubby_hold {
 /* ---- client.c ------------------------------------------------------------------------------- */
 
 bool hold_client_is_inherited(const struct chubby_client *c);
+/* Refuses a client that is NULL or inherited. */
+enum chubby_code hold_client_check(const struct chubby_client *c, struct chubby_error *ret_error);
 /* Take and release the mutex for a thread of the application, which cannot be cancelled in between.
  * The second one frees a client that has no user left. */
 int hold_client_enter(struct chubby_client *c);
 void hold_client_leave(struct chubby_client *c, int cancel_state);
+/* Does the same as hold_client_enter(), and binds the client to this process. */
+int hold_client_adopt(struct chubby_client *c);
 /* Sets a flag that cancels waits, and wakes the thread. It is async-signal-safe. */
 void hold_client_cancel(struct chubby_client *c, atomic_bool *flag);
 /* Has the hold advanced, from one of its callbacks. */
@@ -110,14 +128,35 @@ void hold_notify(struct chubby_hold *h);
 
 /* The remaining functions need the mutex. */
 
+/* Starts the client's thread, unless it is running. */
+enum chubby_code hold_client_start(struct chubby_client *c, struct chubby_error *ret_error);
 enum chubby_code hold_client_add(struct chubby_hold *h, struct chubby_error *ret_error);
 void hold_client_remove(struct chubby_hold *h);
 void hold_timer_set(struct chubby_hold *h, int64_t due_ns);
-/* Gives the hold a connection that has not expired. */
-enum chubby_code hold_connect(struct chubby_hold *h, struct chubby_error *ret_error);
+/* Returns whether a call that waits until `until_ns` tries again after this failure. */
+bool hold_client_retries(const struct chubby_client *c, enum chubby_code code, int64_t until_ns);
+/* Explains once why a wait without a limit does not end. */
+void hold_client_warn(struct chubby_client *c, const struct chubby_error *e, int64_t until_ns);
+int64_t hold_backoff_next(int64_t backoff_ns);
+/* Gets a connection that has not expired. */
+enum chubby_code hold_connection_get(struct chubby_client *c,
+				     struct hold_connection **ret_connection,
+				     struct chubby_error *ret_error);
 void hold_connection_put(struct hold_connection *k);
 /* Returns how long to wait for the confirmation of a release, or of the session's end. */
 int64_t hold_connection_timeout_ms(const struct hold_connection *k);
+
+/* ---- signal.c ------------------------------------------------------------------------------- */
+
+void hold_signal_init(struct hold_signal *s);
+void hold_signal_release(struct hold_signal *s);
+/* Creates the descriptor if necessary. It is not readable before the next hold_signal_set(). */
+int hold_signal_fd(struct hold_signal *s);
+void hold_signal_set(struct hold_signal *s, bool has_news);
+/* Waits with the client's mutex, and may return early. False: `wait_ms`, which ends at `until`, is
+ * over. */
+bool hold_signal_await(struct hold_signal *s, struct chubby_client *c, int64_t wait_ms,
+		       const struct timespec *until);
 
 /* ---- steps.c -------------------------------------------------------------------------------- */
 

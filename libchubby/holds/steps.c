@@ -2,15 +2,11 @@
 #include "holds/holds.h"
 
 #include <string.h>
-#include <sys/eventfd.h>
 
 #include "api/api.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/os/complain.h"
-
-#define BACKOFF_MIN_NS (20 * NS_PER_MS)
-#define BACKOFF_MAX_NS NS_PER_S
+#include "holds/errand.h"
 
 static void on_done(void *hold, struct chubby_call *call)
 {
@@ -186,7 +182,7 @@ static enum chubby_code grant_confirm(struct chubby_hold *h)
 	if (token == 0 || !chubby_lock_is_held(h->lock)) {
 		if (was_safe || token == 0)
 			return lost_at_once(h);
-		hold_timer_set(h, clock_now_ns() + BACKOFF_MIN_NS);
+		hold_timer_set(h, clock_now_ns() + HOLD_BACKOFF_MIN_NS);
 		return clock_now_ns() < answer_deadline(h) ? CHUBBY_OK : master_missing(h);
 	}
 	loss_watch(h);
@@ -266,13 +262,7 @@ static bool is_transient(const struct chubby_hold *h, enum chubby_code code)
 	/* The cell also cancels a wait whose position in the queue was lost. */
 	if (code == CHUBBY_CANCELLED)
 		return !hold_is_cancelled(h);
-	/* A proxy without a backend looks like a server that requires TLS, and an expired
-	 * certificate may be renewed. */
-	if (code == CHUBBY_UNAUTHENTICATED)
-		return h->wait_until_ns == TIME_NEVER && atomic_load(&h->client->has_connected);
-	return code == CHUBBY_UNAVAILABLE || code == CHUBBY_SESSION_EXPIRED ||
-	       code == CHUBBY_OUTCOME_UNKNOWN || code == CHUBBY_HANDLE_STALE ||
-	       code == CHUBBY_LOCK_LOST;
+	return hold_client_retries(h->client, code, h->wait_until_ns);
 }
 
 static void attempt_failed(struct chubby_hold *h, enum chubby_code code)
@@ -288,14 +278,9 @@ static void attempt_failed(struct chubby_hold *h, enum chubby_code code)
 		h->error.code = CHUBBY_UNAVAILABLE;
 		return;
 	}
-	/* With a wrong address, the program would otherwise hang without any explanation. */
-	if ((code == CHUBBY_UNAVAILABLE || code == CHUBBY_UNAUTHENTICATED) &&
-	    h->wait_until_ns == TIME_NEVER && !h->client->has_warned) {
-		complain("libchubby", "%s (still trying)", h->error.message);
-		h->client->has_warned = true;
-	}
+	hold_client_warn(h->client, &h->error, h->wait_until_ns);
 	h->step = HOLD_STEP_PAUSE;
-	h->backoff_ns = time_earlier(2 * h->backoff_ns + BACKOFF_MIN_NS, BACKOFF_MAX_NS);
+	h->backoff_ns = hold_backoff_next(h->backoff_ns);
 	hold_timer_set(h, next_ns);
 }
 
@@ -316,7 +301,7 @@ static enum chubby_code attempt_advance(struct chubby_hold *h)
 		hold_timer_set(h, answer_deadline(h));
 		return clock_now_ns() < h->due_ns ? CHUBBY_OK : master_missing(h);
 	}
-	code = hold_connect(h, &h->error);
+	code = hold_connection_get(h->client, &h->connection, &h->error);
 	return code == CHUBBY_OK ? lock_start(h) : code;
 }
 
@@ -355,19 +340,6 @@ bool hold_has_news(const struct chubby_hold *h)
 	return h->step == HOLD_STEP_ENDED || h->is_grant_news || hold_is_cancelled(h);
 }
 
-static void waiters_wake(struct chubby_hold *h)
-{
-	const bool has_news = hold_has_news(h);
-	eventfd_t count;
-
-	if (has_news)
-		pthread_cond_broadcast(&h->changed);
-	if (h->fd < 0 || h->is_fd_readable == has_news)
-		return;
-	h->is_fd_readable = has_news;
-	(void)(has_news ? eventfd_write(h->fd, 1) : eventfd_read(h->fd, &count));
-}
-
 void hold_advance(struct chubby_hold *h)
 {
 	if (h->is_awaited)
@@ -382,5 +354,7 @@ void hold_advance(struct chubby_hold *h)
 		loss_check(h);
 	else if (h->step == HOLD_STEP_ENDED && clock_now_ns() >= h->due_ns)
 		hold_drop(h, NULL);
-	waiters_wake(h);
+	if (h->step == HOLD_STEP_ENDED)
+		errands_cancel(h->writes, true);
+	hold_signal_set(&h->signal, hold_has_news(h));
 }

@@ -22,28 +22,48 @@ struct chubby_data_watch {
 	pthread_t thread;
 	pid_t pid;           /* of the process that has the thread */
 	uint64_t after;      /* all changes up to this revision are known */
-	uint64_t generation; /* that was told last; 0: there was no file */
-	bool must_tell;      /* nothing was told yet, or a failure was told last */
+	uint64_t generation; /* that was told last, as in wait_file(); unknown after a failure */
 	bool is_orphan;      /* the callback has freed the watch */
 };
 
-/* Reads the file, and calls the application if it is not what that knows. */
+enum chubby_code wait_file(struct attempt *a, uint64_t known, uint64_t *after,
+			   struct chubby_contents *ret_contents, struct chubby_stat *ret_stat)
+{
+	for (;;) {
+		struct chubby_contents contents = {0};
+		struct chubby_stat s = {0};
+		enum chubby_code code = CHUBBY_OK;
+
+		if (known != VERSION_UNKNOWN)
+			code = wait_change(a, a->recipe->path, after);
+		if (code != CHUBBY_OK)
+			return code;
+		code = step_read(a, a->recipe->path, &contents, &s);
+		if (code != CHUBBY_OK && code != CHUBBY_NOT_FOUND)
+			return code;
+		if (s.contents_generation > *after)
+			*after = s.contents_generation;
+		if (s.contents_generation != known) {
+			*ret_contents = contents;
+			*ret_stat = s;
+			return CHUBBY_OK;
+		}
+		chubby_contents_free(&contents);
+	}
+}
+
+/* Waits until the file is not what the application knows, and calls it. */
 static enum chubby_code refresh(struct chubby_data_watch *w, struct attempt *a)
 {
 	struct chubby_contents contents = {0};
 	struct chubby_stat s = {0};
-	enum chubby_code code = step_read(a, w->recipe.path, &contents, &s);
-	const bool is_there = code == CHUBBY_OK;
+	const enum chubby_code code = wait_file(a, w->generation, &w->after, &contents, &s);
+	const bool is_there = s.contents_generation != 0;
 
-	if (!is_there && code != CHUBBY_NOT_FOUND)
+	if (code != CHUBBY_OK)
 		return code;
-	if (s.contents_generation > w->after)
-		w->after = s.contents_generation;
-	if (w->must_tell || s.contents_generation != w->generation) {
-		w->must_tell = false;
-		w->generation = s.contents_generation;
-		w->on_data(w->context, is_there ? &contents : NULL, is_there ? &s : NULL, NULL);
-	}
+	w->generation = s.contents_generation;
+	w->on_data(w->context, is_there ? &contents : NULL, is_there ? &s : NULL, NULL);
 	chubby_contents_free(&contents);
 	return CHUBBY_OK;
 }
@@ -62,22 +82,18 @@ static void *follow(void *watch)
 
 	attempt_begin(&a, &w->recipe, -1);
 	while (!w->is_orphan && code != CHUBBY_CANCELLED && code != CHUBBY_SESSION_EXPIRED) {
-		if (code == CHUBBY_OK)
-			code = wait_change(&a, w->recipe.path, &w->after);
-		else if (recipe_sleep(&w->recipe, NULL, 0, clock_now_ns() + RETRY_NS) ==
-			 CHUBBY_CANCELLED)
+		if (code != CHUBBY_OK &&
+		    recipe_sleep(&w->recipe, NULL, 0, clock_now_ns() + RETRY_NS) ==
+			    CHUBBY_CANCELLED)
 			break;
-		else
-			code = CHUBBY_OK;
-		if (code == CHUBBY_OK)
-			code = refresh(w, &a);
+		code = refresh(w, &a);
 		/* Every call of a session that has outlived its grace period says UNAVAILABLE. */
 		if (code == CHUBBY_UNAVAILABLE && chubby_session_is_expired(w->recipe.cell))
 			code = attempt_fail(&a, CHUBBY_SESSION_EXPIRED,
 					    "the session has expired, since no master answered "
 					    "within the grace period: connect again");
 		if (code != CHUBBY_OK && code != CHUBBY_CANCELLED && code != told) {
-			w->must_tell = true;
+			w->generation = VERSION_UNKNOWN;
 			w->on_data(w->context, NULL, NULL, &a.error);
 		}
 		told = code;
@@ -126,7 +142,7 @@ enum chubby_code chubby_data_watch_new(struct chubby *cell, const char *path,
 	*w = (struct chubby_data_watch){.on_data = on_data,
 					.context = context,
 					.pid = getpid(),
-					.must_tell = true};
+					.generation = VERSION_UNKNOWN};
 	recipe_init(&w->recipe, cell, "data watch", path);
 	attempt_begin(&a, &w->recipe, -1);
 	code = begin(w, &a, ret_watch);

@@ -172,14 +172,14 @@ static enum chubby_code file_refuse(struct attempt *a)
 }
 
 /* Reads who leads, and advances `*after` to the revision of the file. */
-static enum chubby_code leader_read(struct chubby_election *e, struct attempt *a, uint64_t *after,
+static enum chubby_code leader_read(struct attempt *a, const char *path, uint64_t *after,
 				    struct leader *ret_leader)
 {
 	struct chubby_contents file = {0};
 	const char *address = "";
 	struct chubby_stat s;
 	uint64_t token = 0;
-	enum chubby_code code = step_read(a, e->leader_path, &file, &s);
+	enum chubby_code code = step_read(a, path, &file, &s);
 	char *line_end = code == CHUBBY_OK ? strchr(file.data, '\n') : NULL;
 
 	if (code == CHUBBY_OK && s.contents_generation > *after)
@@ -199,34 +199,43 @@ static enum chubby_code leader_read(struct chubby_election *e, struct attempt *a
 	return code;
 }
 
-enum chubby_code chubby_election_next_leader(struct chubby_election *e, uint64_t known_token,
-					     int64_t wait_ms, struct chubby_contents *ret_address,
-					     uint64_t *ret_token, struct chubby_error *ret_error)
+enum chubby_code wait_leader(struct attempt *a, uint64_t known, struct chubby_contents *ret_address,
+			     uint64_t *ret_token)
 {
+	char *path = mem_format("%s/leader", a->recipe->path);
 	enum chubby_code code;
 	struct leader leader;
 	uint64_t after = 0;
-	struct attempt a;
 
-	attempt_begin(&a, &e->recipe, wait_ms);
-	while ((code = leader_read(e, &a, &after, &leader)) == CHUBBY_OK) {
-		if (leader.token != known_token) {
+	while ((code = leader_read(a, path, &after, &leader)) == CHUBBY_OK) {
+		if (leader.token != known) {
 			*ret_address = leader.address;
 			*ret_token = leader.token;
 			break;
 		}
 		chubby_contents_free(&leader.address);
-		code = wait_change(&a, e->leader_path, &after);
+		code = wait_change(a, path, &after);
 		if (code != CHUBBY_OK)
 			break;
 	}
-	return attempt_end(&a, code, ret_error);
+	free(path);
+	return code;
+}
+
+enum chubby_code chubby_election_next_leader(struct chubby_election *e, uint64_t known_token,
+					     int64_t wait_ms, struct chubby_contents *ret_address,
+					     uint64_t *ret_token, struct chubby_error *ret_error)
+{
+	struct attempt a;
+
+	attempt_begin(&a, &e->recipe, wait_ms);
+	return attempt_end(&a, wait_leader(&a, known_token, ret_address, ret_token), ret_error);
 }
 
 enum chubby_code chubby_election_get_leader(struct chubby_election *e,
 					    struct chubby_contents *ret_address,
 					    uint64_t *ret_token, struct chubby_error *ret_error)
 {
-	/* No leader has this token, so the first answer is returned. */
-	return chubby_election_next_leader(e, UINT64_MAX, -1, ret_address, ret_token, ret_error);
+	return chubby_election_next_leader(e, VERSION_UNKNOWN, -1, ret_address, ret_token,
+					   ret_error);
 }

@@ -212,7 +212,7 @@ enum chubby_code attempt_wait(struct attempt *a, struct chubby_call *call)
 
 enum chubby_code attempt_step(struct attempt *a, struct chubby_call *call)
 {
-	const int64_t least_ns = clock_now_ns() + STEP_NS;
+	const int64_t least_ns = a->has_firm_end ? 0 : clock_now_ns() + STEP_NS;
 
 	return call_await(a, call, a->until_ns > least_ns ? a->until_ns : least_ns,
 			  CHUBBY_UNAVAILABLE, "no master answered in time");

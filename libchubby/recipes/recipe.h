@@ -36,6 +36,7 @@ struct attempt {
 	struct recipe *recipe;
 	int64_t until_ns;    /* the end of the waits; TIME_NEVER: they have none */
 	bool is_try;         /* the application does not want to wait */
+	bool has_firm_end;   /* steps also end at `until_ns` */
 	bool ignores_cancel; /* the attempt is undoing something */
 	int64_t lock_delay_ms;
 	int cancel_state; /* of the thread, before the attempt */
@@ -99,6 +100,8 @@ STEP step_read(struct attempt *a, const char *path, struct chubby_contents *ret_
 STEP step_list(struct attempt *a, struct chubby_handle *directory, struct chubby_dir *ret_dir);
 STEP step_list_path(struct attempt *a, const char *path, struct chubby_dir *ret_dir);
 STEP step_multi(struct attempt *a, const struct chubby_op *ops, size_t count);
+/* Creates the missing directories above the path. */
+STEP step_parents(struct attempt *a, const char *path);
 /* Returns a revision after which wait_change() misses nothing that later steps do not show. */
 STEP step_revision(struct attempt *a, const char *path, uint64_t *ret_revision);
 STEP step_check(struct attempt *a, const char *sequencer, uint64_t *ret_token);
@@ -120,6 +123,19 @@ STEP wait_lock(struct attempt *a, struct chubby_handle *handle, int64_t lock_del
 STEP wait_change(struct attempt *a, const char *path, uint64_t *after);
 /* Does the same, but outlasts the call timeout for as long as the session does. */
 STEP wait_change_in_session(struct attempt *a, const char *path, uint64_t *after);
+
+/* ---- data_watch.c, election.c ---- */
+
+/* No file and no leader has this version, so a wait for another one returns the present one. */
+#define VERSION_UNKNOWN UINT64_MAX
+
+/* Waits until the generation of the recipe's file is not `known`, and reads the file. A missing
+ * file has the generation 0. `*after` is as in wait_change(), and belongs to `known`. */
+STEP wait_file(struct attempt *a, uint64_t known, uint64_t *after,
+	       struct chubby_contents *ret_contents, struct chubby_stat *ret_stat);
+/* Waits until the token of the election's leader is not `known`. Without a leader, it is 0. */
+STEP wait_leader(struct attempt *a, uint64_t known, struct chubby_contents *ret_address,
+		 uint64_t *ret_token);
 
 /* ---- line.c ---- */
 

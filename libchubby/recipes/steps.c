@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 
 /* ---- nodes ---------------------------------------------------------------------------------- */
@@ -106,6 +107,28 @@ enum chubby_code step_multi(struct attempt *a, const struct chubby_op *ops, size
 	if (code == CHUBBY_OK)
 		code = attempt_step(a, call);
 	return code == CHUBBY_OK ? chubby_multi_finish(call, NULL, NULL, &a->error) : code;
+}
+
+/* The deepest one is tried first, because upper ones may be inaccessible. */
+enum chubby_code step_parents(struct attempt *a, const char *path)
+{
+	const char *end = strrchr(path, '/');
+	enum chubby_code code = CHUBBY_OK;
+
+	while (code == CHUBBY_OK && end != NULL) {
+		char *parent = mem_format("%.*s", (int)(end - path), path);
+		const struct chubby_op op = {.kind = CHUBBY_OP_CREATE,
+					     .path = parent,
+					     .node_kind = CHUBBY_DIR};
+
+		code = step_multi(a, &op, 1);
+		free(parent);
+		end = code == CHUBBY_NOT_FOUND ? memrchr(path, '/', (size_t)(end - path))
+					       : strchr(end + 1, '/');
+		if (code == CHUBBY_NOT_FOUND || code == CHUBBY_EXISTS)
+			code = CHUBBY_OK;
+	}
+	return code;
 }
 
 enum chubby_code step_revision(struct attempt *a, const char *path, uint64_t *ret_revision)

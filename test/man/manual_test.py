@@ -21,7 +21,7 @@ SECTIONS = ["NAME", "SYNOPSIS", "DESCRIPTION", "RETURN VALUES", "EXAMPLES", "ERR
 ELSEWHERE = {("psql", "1"), ("mariadb", "1"), ("redis-cli", "1"), ("sqlite3", "1"),
              ("fork", "2"), ("execve", "2"), ("flock", "1"), ("nohup", "1"),
              ("systemd", "1"), ("systemd.service", "5"), ("exit", "3"), ("date", "1"),
-             ("pthread_cancel", "3")}
+             ("pthread_cancel", "3"), ("poll", "2"), ("daemon", "3")}
 # What only holds once all pages are installed (the references are looked at here), and what is a
 # matter of taste: how long a line of the source is, and the two dashes of an option.
 NOT_HERE = re.compile(r"referenced manual not found|outdated mandoc\.db"
@@ -150,11 +150,13 @@ def codes():
 
 
 def hold_names():
-    """chubby_hold(3) names every option, constant and C++ method of its headers."""
+    """The two pages of chubby_hold.h name each of its options, constants and C++ methods."""
     header, page = read("libchubby/chubby_hold.h"), read("libchubby/man/chubby_hold.3")
+    page += read("libchubby/man/chubby_follower_new.3")
     wanted = [f"Va {name}" for name in re.findall(r"(?m)^\t[\w *]+?(\w+);", header)]
     wanted += [f"Dv {name}" for name in re.findall(r"(CHUBBY_\w+) [=(]", header)]
     classes = read("libchubby/chubby_hold.hpp").split("timeout forever", 1)[1]
+    classes = re.sub(r"(?ms)^ +private:.*?^};", "", classes)
     wanted += re.findall(r"(?m)^\t[\w\[][^(\n]*[ *&](\w+\()", classes)
     for name in wanted:
         if name not in page:

@@ -382,8 +382,167 @@ static void write_only(void)
 	revocation();
 	chubby_hold_free(take(client, PATH "-key", WITH(.ephemeral = true)));
 	h = take(client, PATH "-election", WITH(.address = "one:1"));
+	WANT_OK(chubby_hold_write(h, "/ls/local/a/new/file", "1", 1, 0, &error));
+	WANT_CODE(chubby_hold_write(h, "/ls/local/file", "1", 1, 0, &error),
+		  CHUBBY_PERMISSION_DENIED);
 	ask("shows one:1 leader " PATH "-election");
 	chubby_hold_free(h);
+}
+
+/* ---- files and followers -------------------------------------------------------------------- */
+
+#define SAVED "/ls/local/c/d/saved"
+
+static enum chubby_code save(struct chubby_hold *h, const char *text)
+{
+	return chubby_hold_write(h, SAVED, text, strlen(text), FOREVER, &error);
+}
+
+static bool text_is(struct chubby_contents *c, const char *text)
+{
+	const bool is = c->size_bytes == strlen(text) && strcmp(c->data, text) == 0;
+
+	chubby_contents_free(c);
+	return is;
+}
+
+static bool saved_is(const char *text)
+{
+	struct chubby_contents c;
+
+	WANT_OK(chubby_client_read(rival, SAVED, FOREVER, &c, &error));
+	return text_is(&c, text);
+}
+
+static void files(void)
+{
+	static char large[256 * 1024 + 1];
+	struct chubby_hold *h = take(client, PATH, WITH(.lock_delay_ms = CHUBBY_NO_LOCK_DELAY));
+	struct chubby_hold *waiting = take(rival, PATH, WITH(.background = true));
+	struct chubby_contents c;
+
+	WANT_CODE(chubby_client_read(client, SAVED, 0, &c, &error), CHUBBY_NOT_FOUND);
+	WANT_CODE(chubby_client_read(client, "saved", 0, &c, &error), CHUBBY_INVALID_PATH);
+	WANT_CODE(save(waiting, "early"), CHUBBY_NOT_HELD);
+	WANT_CODE(chubby_hold_write(h, SAVED, large, sizeof(large), 0, &error), CHUBBY_TOO_LARGE);
+	WANT(save(h, "first") == CHUBBY_OK && saved_is("first"));
+	ask("freeze");
+	WANT_CODE(chubby_hold_write(h, SAVED, "late", 4, 0, &error), CHUBBY_OUTCOME_UNKNOWN);
+	ask("thaw");
+	chubby_client_cancel(client);
+	WANT_CODE(chubby_client_read(client, SAVED, FOREVER, &c, &error), CHUBBY_CANCELLED);
+	WANT(save(h, "") == CHUBBY_OK && saved_is(""));
+	ask("exits 0 revoke --yes " PATH);
+	WANT(chubby_hold_wait(waiting, FOREVER, NULL) == CHUBBY_HOLD_HELD);
+	WANT_OK(save(waiting, "successor"));
+	WANT_CODE(save(h, "former"), CHUBBY_LOCK_LOST);
+	WANT(chubby_hold_release(waiting, NULL) != CHUBBY_LOCK_LOST);
+	WANT_CODE(save(waiting, "released"), CHUBBY_NOT_HELD);
+	WANT(saved_is("successor"));
+	chubby_hold_free(waiting);
+	chubby_hold_free(h);
+}
+
+static void unheard_write(void)
+{
+	struct chubby_hold *h = take(client, PATH, WITH(.lock_delay_ms = CHUBBY_NO_LOCK_DELAY));
+	enum chubby_code code;
+
+	WANT_OK(save(h, "held"));
+	ask("stall");
+	ask("exits 0 revoke --yes " PATH);
+	code = save(h, "former");
+	WANT(code == CHUBBY_LOCK_LOST || code == CHUBBY_OUTCOME_UNKNOWN);
+	chubby_hold_free(h);
+	ask("idle");
+	WANT(saved_is("held"));
+}
+
+/* Waits for the descriptor, and returns the version. */
+static uint64_t next_is(struct chubby_follower *f, const char *text)
+{
+	struct chubby_contents c;
+	uint64_t version;
+
+	WANT(is_readable(chubby_follower_fd(f), HANG_MS));
+	WANT_OK(chubby_follower_next(f, 0, &c, &version, &error));
+	WANT(text_is(&c, text) && !is_readable(chubby_follower_fd(f), 0));
+	return version;
+}
+
+static void followers(void)
+{
+	struct chubby_follower *file, *leader;
+	struct chubby_contents c;
+	struct chubby_hold *h;
+	uint64_t version;
+
+	client_configure("4s", "1s");
+	ask("kill");
+	WANT_OK(chubby_follower_new(client, CHUBBY_FOLLOW_FILE, SAVED, &file, &error));
+	WANT_OK(chubby_follower_new(client, CHUBBY_FOLLOW_LEADER, PATH, &leader, &error));
+	WANT_CODE(chubby_client_read(client, SAVED, 0, &c, &error), CHUBBY_UNAVAILABLE);
+	WANT_CODE(chubby_follower_next(file, 0, &c, NULL, &error), CHUBBY_DEADLINE_EXCEEDED);
+	ask("start");
+	WANT_CODE(chubby_follower_next(file, FOREVER, &c, NULL, &error), CHUBBY_NOT_FOUND);
+	WANT(next_is(leader, "") == 0);
+	ask("sessions 1");
+	h = take(rival, PATH, WITH(.address = "one:1"));
+	WANT(next_is(leader, "one:1") == chubby_hold_token(h));
+	WANT_OK(save(h, "first"));
+	version = next_is(file, "first");
+	chubby_hold_free(h);
+	WANT(next_is(leader, "") == 0);
+	ask("end"); /* The new session must not repeat the value. */
+	ask("exits 0 put " SAVED " second");
+	WANT(next_is(file, "second") > version);
+	ask("exits 0 rm " SAVED);
+	WANT_CODE(chubby_follower_next(file, FOREVER, &c, NULL, &error), CHUBBY_NOT_FOUND);
+	WANT_CODE(chubby_follower_next(file, 50, &c, NULL, &error), CHUBBY_DEADLINE_EXCEEDED);
+	chubby_follower_cancel(leader);
+	WANT(is_readable(chubby_follower_fd(leader), HANG_MS));
+	WANT_CODE(chubby_follower_next(leader, FOREVER, &c, NULL, &error), CHUBBY_CANCELLED);
+	client_configure("4s", "1s"); /* The followers outlive their client. */
+	ask("exits 0 put " SAVED " third");
+	next_is(file, "third");
+	chubby_follower_free(leader);
+	chubby_follower_free(file);
+}
+
+/* The case `lapse` has the last row for holds. */
+static void opposite_values(void)
+{
+	struct chubby_acquire_options o = {.wait_ms = CHUBBY_WAIT_FOREVER};
+	struct chubby_options connection = chubby_options_default();
+	struct chubby_lock *lock;
+	struct chubby_call *call;
+	struct chubby_hold *h;
+	struct chubby *cell;
+
+	connection.lease_ms = 2000;
+	WANT_OK(chubby_connect(&connection, &cell, &error));
+	WANT_CODE(chubby_lock(cell, PATH, &o, &lock, &error), CHUBBY_NOT_FOUND);
+	h = take(client, PATH, WITH(.lock_delay_ms = 0));
+	WANT(h->options.lock_delay_ms == 15000);
+	WANT_CODE(chubby_lock(cell, PATH, &o, &lock, &error), CHUBBY_BUSY);
+	WANT_CODE(attempt(rival, 0, NULL), CHUBBY_BUSY);
+	o.wait_ms = 0;
+	WANT_OK(chubby_open_locked_start(cell, PATH, NULL, &o, NULL, NULL, &call, &error));
+	WANT(!chubby_call_wait(call, 300));
+	chubby_hold_free(h);
+	WANT(chubby_call_wait(call, HANG_MS));
+	WANT_OK(chubby_open_locked_finish(call, &lock, &error));
+	ask("kill");
+	while (chubby_lock_is_held(lock))
+		poll(NULL, 0, 20);
+	ask("start");
+	while (!chubby_lock_is_held(lock))
+		poll(NULL, 0, 20);
+	h = take(rival, PATH, WITH(.background = true));
+	ask("exits 0 revoke --yes " PATH);
+	WANT(chubby_hold_wait(h, 10000, NULL) == CHUBBY_HOLD_HELD); /* There was no lock-delay. */
+	chubby_hold_free(h);
+	chubby_disconnect(cell);
 }
 
 int main(int argc, char **argv)
@@ -393,6 +552,10 @@ int main(int argc, char **argv)
 		void (*run)(void);
 	} cases[] = {
 		{"arguments", arguments},
+		{"files", files},
+		{"followers", followers},
+		{"opposite_values", opposite_values},
+		{"unheard_write", unheard_write},
 		{"options", options},
 		{"background", background},
 		{"cancellation", cancellation},

@@ -38,6 +38,24 @@ def arguments():
 
 
 @case
+def files():
+    """a hold writes only while it is held, also after a cancellation, and a client reads"""
+    check("files")
+
+
+@case
+def followers():
+    """followers report each value and error once, and continue through outages and new sessions"""
+    check("followers")
+
+
+@case
+def opposite_values():
+    """each row of the table in docs/c.md is true of both interfaces"""
+    check("opposite_values")
+
+
+@case
 def options():
     """each option and time limit has its effect, and zero selects the default"""
     check("options")
@@ -123,6 +141,14 @@ def unheard_loss():
     c = cells.Cell(1, forwarded=True, addresses=lambda _: (f"127.0.0.1:{relay.port}", None))
     with Relay(c.base + 1) as relay, c:
         hold_cell.play(c, "hold_contract", "unheard_loss", stall=relay.forget)
+
+
+@case
+def unheard_write():
+    """the cell rejects the checkpoint of a holder that has not heard of its revocation"""
+    c = cells.Cell(1, forwarded=True, addresses=lambda _: (f"127.0.0.1:{relay.port}", None))
+    with Relay(c.base + 1) as relay, c:
+        hold_cell.play(c, "hold_contract", "unheard_write", stall=relay.forget)
 
 
 @case

@@ -1,5 +1,5 @@
-/* orders SEED ROUNDS: threads use shared clients and holds at random. The seed fixes the choices of
- * each thread, but not how the threads interleave. */
+/* orders SEED ROUNDS: threads use shared clients, holds and followers at random. The seed fixes the
+ * choices of each thread, but not how the threads interleave. */
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
@@ -13,6 +13,7 @@
 #include "want.h"
 
 enum { THREADS = 4, CLIENTS = 3, HOLDS = 10, STEPS = 250, PATH_BYTES = 64, HANG_S = 120 };
+#define SAVED "/ls/local/saved/file"
 
 /* A thread has the read lock to use an object, and the write lock to create or free it. */
 static struct client_entry {
@@ -22,6 +23,7 @@ static struct client_entry {
 static struct hold_entry {
 	pthread_rwlock_t guard;
 	struct chubby_hold *hold;
+	struct chubby_follower *follower;
 	char path[PATH_BYTES];
 	_Atomic(uint64_t) token;
 	atomic_bool has_ended;
@@ -30,7 +32,7 @@ static struct hold_entry {
 static pthread_mutex_t asking = PTHREAD_MUTEX_INITIALIZER;
 static _Thread_local unsigned seed;
 static unsigned round_number;
-static atomic_uint grants, losses, forks;
+static atomic_uint grants, losses, forks, writes, values;
 
 static unsigned below(unsigned count)
 {
@@ -84,6 +86,10 @@ static void acquire(struct hold_entry *e)
 	code = chubby_hold_acquire(c->client, e->path, wait_ms, &o, &e->hold, &error);
 	if (cancels)
 		pthread_join(canceller, NULL);
+	if (below(2) == 0)
+		WANT_OK(chubby_follower_new(c->client,
+					    kind == 2 ? CHUBBY_FOLLOW_LEADER : CHUBBY_FOLLOW_FILE,
+					    kind == 2 ? e->path : SAVED, &e->follower, NULL));
 	pthread_rwlock_unlock(&c->guard);
 	WANT((code == CHUBBY_OK) == (e->hold != NULL));
 	if (code == CHUBBY_CANCELLED && c != clients)
@@ -99,7 +105,9 @@ static void hold_free(struct hold_entry *e)
 	losses += chubby_hold_wait(e->hold, 0, &error) == CHUBBY_HOLD_ENDED &&
 		  error.code == CHUBBY_LOCK_LOST;
 	chubby_hold_free(e->hold);
+	chubby_follower_free(e->follower);
 	e->hold = NULL;
+	e->follower = NULL;
 	e->token = 0;
 	e->has_ended = false;
 }
@@ -135,7 +143,54 @@ static void release(struct hold_entry *e)
 		WANT_OK(code);
 }
 
-static void fork_with(struct chubby_hold *hold)
+static void save(struct hold_entry *e)
+{
+	const bool had_ended = e->has_ended;
+	const enum chubby_code code = chubby_hold_write(e->hold, SAVED, "text", 4,
+							CHUBBY_WAIT_FOREVER, &error);
+
+	if (code == CHUBBY_LOCK_LOST || code == CHUBBY_NOT_HELD)
+		return;
+	WANT(!had_ended && chubby_hold_token(e->hold) != 0);
+	if (code != CHUBBY_OUTCOME_UNKNOWN)
+		WANT_OK(code);
+	writes += code == CHUBBY_OK;
+}
+
+static void load(struct client_entry *c)
+{
+	struct chubby_contents contents;
+	enum chubby_code code;
+
+	pthread_rwlock_rdlock(&c->guard);
+	code = chubby_client_read(c->client, SAVED, CHUBBY_WAIT_FOREVER, &contents, &error);
+	pthread_rwlock_unlock(&c->guard);
+	if (code != CHUBBY_NOT_FOUND && (code != CHUBBY_CANCELLED || c == clients))
+		WANT(code == CHUBBY_OK && contents.size_bytes == 4);
+	chubby_contents_free(&contents);
+}
+
+static void follow(struct chubby_follower *f)
+{
+	const bool cancels = below(10) == 0;
+	struct chubby_contents value;
+	enum chubby_code code;
+
+	WANT(chubby_follower_fd(f) >= 0);
+	if (cancels)
+		chubby_follower_cancel(f);
+	code = chubby_follower_next(f, cancels ? CHUBBY_WAIT_FOREVER : (int64_t)below(3), &value,
+				    NULL, &error);
+	if (cancels)
+		WANT_CODE(code, CHUBBY_CANCELLED);
+	else if (code != CHUBBY_CANCELLED && code != CHUBBY_DEADLINE_EXCEEDED &&
+		 code != CHUBBY_NOT_FOUND)
+		WANT_OK(code);
+	values += code == CHUBBY_OK;
+	chubby_contents_free(&value);
+}
+
+static void fork_with(struct chubby_hold *hold, struct chubby_follower *follower)
 {
 	const pid_t child = fork();
 	int status;
@@ -144,7 +199,9 @@ static void fork_with(struct chubby_hold *hold)
 		WANT(!chubby_hold_is_held(hold));
 		WANT(chubby_hold_wait(hold, CHUBBY_WAIT_FOREVER, NULL) == CHUBBY_HOLD_ENDED);
 		chubby_hold_cancel(hold);
+		WANT(chubby_hold_write(hold, SAVED, "", 0, 0, NULL) == CHUBBY_INTERNAL);
 		chubby_hold_free(hold);
+		chubby_follower_free(follower);
 		/* At an exit, the thread sanitizer would report the parent's threads. */
 		execlp("true", "true", NULL);
 		_exit(1);
@@ -165,13 +222,19 @@ static void use(struct hold_entry *e)
 			ask("exits 0,1,2 revoke --yes %s", e->path);
 		pthread_mutex_unlock(&asking);
 	} else if (choice < 3) {
-		fork_with(e->hold);
+		fork_with(e->hold, e->follower);
 	} else if (choice < 5) {
 		client_replace(&clients[1 + below(CLIENTS - 1)]);
 	} else if (choice < 15) {
 		chubby_hold_cancel(e->hold);
 	} else if (choice < 30) {
 		release(e);
+	} else if (choice < 45) {
+		save(e);
+	} else if (choice < 50) {
+		load(&clients[below(CLIENTS)]);
+	} else if (choice < 70 && e->follower != NULL) {
+		follow(e->follower);
 	} else {
 		observe(e);
 	}
@@ -244,7 +307,9 @@ int main(int argc, char **argv)
 		clients[i].client = NULL; /* The leak checker ignores what is still reachable. */
 	}
 	ask("sessions 0");
-	ask("print %u grants, %u losses, %u forks", grants, losses, forks);
+	ask("print %u grants, %u losses, %u forks, %u writes, %u values", grants, losses, forks,
+	    writes, values);
+	WANT(writes > 0 && values > 0);
 	WANT(descriptors() == before);
 	return 0;
 }

@@ -59,6 +59,11 @@ int main()
 		WANT(moved.is_held() && moved.token() == token);
 	}
 	first = other.acquire(path, 1min);
+	WANT(first.write("/ls/local/cc/saved", "one") == CHUBBY_OK);
+	WANT(other.read("/ls/local/cc/saved").text() == "one");
+	WANT(other.follow_file("/ls/local/cc/saved").next().text() == "one");
+	WANT(other.follow_leader("/ls/local/cc/election").next().text().empty());
+	WANT(other.follow_file(std::string(1, '\0')).next().error().code == CHUBBY_INVALID_PATH);
 	WANT(first.token() > token && first.release() != CHUBBY_LOCK_LOST && !first.is_held());
 	WANT(std::string(first.fence_name()) == path && !hold().is_held());
 	std::puts("held");
