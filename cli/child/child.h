@@ -59,6 +59,8 @@ struct holder_options {
 	uint64_t conflict_status; /* exit status when the lock is busy */
 	bool quiet;               /* say nothing if the lock is busy */
 	int parent;               /* enum parent_tie: whether this process exits with its parent */
+	bool parents;             /* create the missing directories of the path */
+	bool offers_parents;      /* the command has that option */
 	bool wait_for_all;        /* keep the lock until all that the command started has exited */
 	bool full_command;        /* operators see its arguments too */
 	const char *shown_as;     /* what operators see behind "chubby"; NULL: the command's name */
@@ -118,6 +120,8 @@ struct holding {
 	char shown[160];       /* the session's command, as operators see it */
 	int64_t wait_until_ns; /* the end of --timeout; 0: the wait has not begun */
 	bool is_obtaining, waits_again;
+	bool lacks_parents; /* `obtain` has failed only because of that */
+	int parents_tries;
 	enum blockers_of blockers; /* what a long or failed wait reports */
 	int64_t explain_at_ns;     /* when the wait reports them; 0: never */
 	int64_t overload_at_ns;    /* when a wait for the session is reported; 0: never */

@@ -15,8 +15,6 @@
 /* Stands before a command that is shown with its arguments. Earlier versions always showed them,
  * behind a colon: of those a master keeps only the program's name. */
 #define FULL_COMMAND_BEGINS " -- "
-/* Longest wait for the cell with --try: a change of the master is over by then. */
-#define TIMEOUT_TRY_MS 3000
 /* A wait for an overloaded cell is reported after this time, which exceeds a failover. */
 #define OVERLOAD_AFTER_NS (5 * NS_PER_S)
 /* With --kill-after 0, the longest wait for the cell after the lease has run out. */
@@ -194,9 +192,11 @@ bool holder_only_tries(const struct holding *h)
 
 int64_t holder_connect_ms(const struct holding *h)
 {
-	return holder_only_tries(h) && h->cli->settings.timeout_ms <= 0
-		       ? TIMEOUT_TRY_MS
-		       : cell_options(h->cli).connect_ms;
+	const int64_t connect_ms = cell_options(h->cli).connect_ms;
+
+	if (holder_only_tries(h) && h->cli->settings.timeout_ms <= 0)
+		return TIMEOUT_TRY_MS;
+	return h->cli->command->holds_lock ? time_later(connect_ms, TIMEOUT_TRY_MS) : connect_ms;
 }
 
 int64_t holder_wait_until_ns(struct holding *h)
@@ -236,7 +236,13 @@ int holder_failure(struct holding *h, struct chubby_error *e)
 	 * session runs on another thread, and may be later than a refusal. */
 	if (!atomic_load(&h->connected) && chubby_session_id(h->cell) == 0 && why != NULL)
 		snprintf(e->message, sizeof(e->message), "%s", why);
-	return failure_at(e, h->path, CHUBBY_CREATE);
+	h->lacks_parents = e->code == CHUBBY_NOT_FOUND && h->options->parents && h->is_obtaining &&
+			   h->parents_tries++ < PARENTS_TRIES_MAX;
+	if (h->lacks_parents)
+		return error_exit_code(ERROR_NOT_FOUND);
+	return h->options->offers_parents && !h->options->parents
+		       ? failure_without_parents(e, h->path)
+		       : failure_at(e, h->path, CHUBBY_CREATE);
 }
 
 int holder_wait_for(struct holding *h, const struct blocking *call)
@@ -427,21 +433,33 @@ static int session_renew(struct holding *h)
 						    : DURATION_MAX_MS);
 }
 
+/* No lock is held yet, so a signal may end the process at once. */
+static int parents_provide(struct holding *h)
+{
+	sigset_t taken;
+	int status;
+
+	holding_let_signals_act(h, &taken);
+	status = parents_create(h->cli, h->path);
+	pthread_sigmask(SIG_SETMASK, &taken, NULL);
+	return status;
+}
+
 int holder_obtain(struct holding *h, const struct holder *kind, void *context)
 {
 	int status;
 
 	h->is_obtaining = true;
 	do {
-		h->waits_again = false;
+		h->waits_again = h->lacks_parents = false;
 		status = kind->obtain(h, context);
 		if (h->held)
 			grant_confirm(h);
-		if (h->ended_by != 0 || !h->waits_again)
+		if (h->ended_by != 0 || !(h->waits_again || h->lacks_parents))
 			break;
 		if (kind->release != NULL)
 			kind->release(context);
-		status = session_renew(h);
+		status = h->waits_again ? session_renew(h) : parents_provide(h);
 	} while (status == 0);
 	h->is_obtaining = false;
 	return h->ended_by != 0 ? 128 + h->ended_by : status;

@@ -116,10 +116,11 @@ int claim_call_failure(const struct claim_call *call)
 
 	if (call->error.code == CHUBBY_UNIMPLEMENTED)
 		why = CLAIMS_UNSUPPORTED;
-	else if (call->error.code == CHUBBY_NOT_FOUND) /* failure_at() adds more exact advice */
+	else if (call->error.code == CHUBBY_NOT_FOUND) /* More exact advice is added below. */
 		why = "the lock's directory does not exist";
 	error_report(&e, call->error.code, "%s %.100s: %s", call->cli->command->name, path, why);
-	return failure_at(&e, path, CHUBBY_CREATE);
+	return call->request.kind == MESSAGE_CLAIM ? failure_without_parents(&e, path)
+						   : failure_at(&e, path, CHUBBY_CREATE);
 }
 
 enum chubby_code claim_call_grant(struct claim_call *call, struct chubby_claim **ret_claim)

@@ -23,7 +23,7 @@
 static struct {
 	const char *id, *owner;
 	int64_t life_ms;
-	bool try_only, shared, ephemeral;
+	bool try_only, shared, ephemeral, parents;
 } options = {.owner = ""};
 
 static const struct option_row option_rows[] = {
@@ -37,6 +37,7 @@ static const struct option_row option_rows[] = {
 		    "label that `chubby who` shows, such as a pipeline's name"),
 	OPTION_FLAG(options.ephemeral, "ephemeral",
 		    "delete a newly created node once it has no holders or waiters"),
+	OPTION_PARENTS(options.parents),
 	{0},
 };
 
@@ -139,9 +140,17 @@ static int claim_obtain(struct claim_call *call)
 {
 	const int64_t wait_ms = call->cli->settings.timeout_ms;
 	const int64_t until_ns = wait_ms > 0 ? clock_now_ns() + wait_ms * NS_PER_MS : TIME_NEVER;
-	const enum error e = try_first(call);
+	enum error e = try_first(call);
 	struct chubby_claim *claim;
 
+	for (int i = 0; e == ERROR_NOT_FOUND && options.parents && i < PARENTS_TRIES_MAX; i++) {
+		const int status = parents_create(call->cli, call->cli->arguments[0]);
+
+		if (status != 0)
+			return status;
+		call->was_sent = call->was_repeated;
+		e = try_first(call);
+	}
 	if (e == ERROR_BUSY && may_wait(call->cli))
 		return wait_in_queue(call, until_ns);
 	if (e != ERROR_OK || claim_call_grant(call, &claim) != CHUBBY_OK)

@@ -24,7 +24,10 @@
 #define EXIT_INVALID_SEQUENCER 3
 #define EXIT_NO_HISTORY 4 /* the history does not reach back so far, or the cell has none */
 
-#define TIMEOUT_DEFAULT_MS 10000               /* longest wait for the cell */
+#define TIMEOUT_DEFAULT_MS 10000 /* longest wait for the cell */
+/* However short --timeout is, a command that takes a lock waits this long for the cell. A change of
+ * the master is over by then. */
+#define TIMEOUT_TRY_MS 3000
 #define CONTENTS_MAX_BYTES ((size_t)256 << 10) /* of a file */
 
 /* Settings from the command line, the environment or a file; texts live as long as the program. */
@@ -85,6 +88,15 @@ void say_without_waiting(void);
 int failure(const struct chubby_error *e);
 /* Does the same for chubby_open() with these flags: it also names the directory that is missing. */
 int failure_at(const struct chubby_error *e, const char *path, int flags);
+/* Does the same for a command that has the option --parents, which it suggests. */
+int failure_without_parents(const struct chubby_error *e, const char *path);
+/* Creates the missing directories above the path, in a session of its own. Returns 0, or an exit
+ * code after a message. */
+int parents_create(const struct cli *c, const char *path);
+/* A command gives up if another client keeps deleting the directories. */
+#define PARENTS_TRIES_MAX 8
+#define OPTION_PARENTS(field)                                                                      \
+	OPTION_FLAG(field, "parents", "create missing parent directories", .letter = 'p')
 /* Reads all of standard input, with room for one byte behind it; the caller frees it. Returns 0, or
  * an exit code after a message. */
 int input_read(size_t max_bytes, uint8_t **ret_data, size_t *ret_size);

@@ -16,6 +16,7 @@ static const struct option_row option_rows[] = {
 	OPTION_TEXT(options.address, "address", "TEXT",
 		    "address that `chubby leader` reports (default: host name)"),
 	HOLDER_TIME_OPTIONS(options.holder),
+	OPTION_PARENTS(options.holder.parents),
 	HOLDER_COMMAND_OPTIONS(options.holder),
 	{0},
 };
@@ -79,6 +80,7 @@ static int elect_main(const struct cli *c)
 		say("--address: expected a text of 1 to %d bytes", CHUBBY_ADDRESS_MAX_BYTES);
 		return EXIT_USAGE;
 	}
+	options.holder.offers_parents = true;
 	return holder_run(c, &options.holder, c->arguments[0], &c->arguments[1], &lead, &candidate);
 }
 

@@ -48,6 +48,7 @@ static const struct option_row option_rows[] = {
 		    .want = "a time above 0, such as 12h or 1h30m"),
 	OPTION_FLAG(options.ephemeral, "ephemeral",
 		    "delete a newly created node once it has no holders or waiters"),
+	OPTION_PARENTS(options.holder.parents),
 	HOLDER_COMMAND_OPTIONS(options.holder),
 	{0},
 };
@@ -58,8 +59,9 @@ static const struct option_row option_rows[] = {
  * the master is lost after that, the call would wait as long as the session lives. */
 static int64_t open_until_ns(const struct holding *h)
 {
-	return holder_only_tries(h) ? clock_now_ns() + 2 * holder_connect_ms(h) * NS_PER_MS
-				    : TIME_NEVER;
+	const bool has_limit = holder_only_tries(h) || h->cli->settings.timeout_ms > 0;
+
+	return has_limit ? clock_now_ns() + 2 * holder_connect_ms(h) * NS_PER_MS : TIME_NEVER;
 }
 
 static int open_node(struct holding *h)
@@ -374,6 +376,7 @@ static int lock_main(const struct cli *c)
 {
 	static const struct holder plain = {.obtain = open_and_lock};
 
+	options.holder.offers_parents = true;
 	if (options.slots != 0)
 		return lock_slot(c);
 	if (options.once_per_ms != 0)

@@ -27,6 +27,7 @@ int once_begin(const struct cli *c, struct once *o)
 {
 	struct request r = {.kind = MESSAGE_LIST_LOCKS};
 	struct chubby_operator *master;
+	struct cli patient = *c;
 	struct arena arena;
 	struct reply reply;
 	int status = operator_connect(c, &master);
@@ -36,7 +37,8 @@ int once_begin(const struct cli *c, struct once *o)
 	/* The answer has the master's time, whatever is locked. */
 	r.list_locks.path = bytes_of_text(c->arguments[0]);
 	r.list_locks.limit = 1;
-	status = operator_ask(c, master, &r, &arena, &reply);
+	patient.settings.timeout_ms = time_later(timeout_ms(c), TIMEOUT_TRY_MS);
+	status = operator_ask(&patient, master, &r, &arena, &reply);
 	if (status == 0)
 		o->asked_unix_ms = reply.list_locks.now_unix_ms;
 	o->asked_ns = clock_now_ns();
