@@ -71,10 +71,12 @@ nav:
           - docs/recipes/shards.md
           - docs/recipes/service-discovery.md
           - docs/recipes/configuration.md
+          - Scheduled jobs: docs/scheduled-jobs.md
           - docs/recipes/copy-between-cells.md
           - docs/recipes/node-layouts.md
       - Clients:
           - Features by language: docs/clients.md
+          - docs/c.md
           - Python: docs/python.md
           - Go: libchubby/go/README.md
           - Java: libchubby/java/README.md

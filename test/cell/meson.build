@@ -186,6 +186,7 @@ cell_tests = [
   ['isolation',        'nightly', 600, ''],
   ['leftovers',        'cell',    120, 'told'],
   ['lock',             'cell',    300, ''],
+  ['lock_options',     'cell',    120, ''],
   ['log',              'nightly', 180, ''],
   ['man',              'cell',    180, ''],
   ['server_commands',  'cell',    120, ''],
@@ -201,6 +202,7 @@ cell_tests = [
   ['per_key',          'cell',    180, 'per_key'],
   ['names',            'nightly', 600, 'holder forks'],
   ['node',             'nightly', 300, ''],
+  ['scheduled_jobs',   'nightly', 900, ''],
   ['one_off',          'cell',    300, 'one_off'],
   ['owners',           'cell',    120, 'examples'],
   ['paused_job',       'nightly', 200, 'holder examples'],
@@ -250,7 +252,8 @@ cell_tests = [
   ['upgrade',          'nightly', 400, 'release events storm worker'],
   ['upgrade-252e475',  'nightly', 900, 'storm worker',
     'upgrade replaced old_master snapshots --release 252e475'],
-  ['upgrade-previous', 'cell',    900, 'storm worker', 'upgrade replaced snapshots --release previous'],
+  ['upgrade-previous', 'cell',    900, 'storm worker',
+    'upgrade replaced snapshots retained_failures --release previous'],
   ['watch',            'cell',    300, 'watchers'],
   ['web',              'nightly', 360, ''],
   ['web_tls',          'cell',    240, ''],
@@ -333,12 +336,13 @@ cell_tests += [
     'claim_crowd ephemeral_expiry shared_expiry'],
 ]
 
-# chubby_hold.h, in holds/. CI runs the last two with sanitizers only.
+# chubby_hold.h, in holds/. CI runs `hold_orders` and `hold_service` with sanitizers only.
 cell_tests += [
   ['hold_contract',    'cell',    300, 'hold_contract hold_costs'],
   ['hold_contract-long', 'soak',  300, 'hold_costs', 'hold_contract benchmark'],
   ['hold_orders',      'nightly', 900, 'hold_orders'],
   ['hold_service',     'nightly', 900, 'hold_invoices'],
+  ['whole_service',    'nightly', 600, 'examples'],
 ]
 
 # The cell's side of `chubby reap`.
@@ -444,13 +448,14 @@ if get_option('b_sanitize') != 'none'
       'shards hand_over losses --kind c,shell'],
     ['checked-snapshot',        'checked', 400, 'worker', 'snapshot under_load --files 20'],
     ['checked-storm',           'checked', 400, 'storm', 'storm --kills 3'],
+    ['checked-whole_service',   'checked', 600, 'examples', 'whole_service'],
     ['checked-tour',            'checked', 400, 'examples', 'tour'],
   ]
 endif
 
 # CI runs these only in the plain build, or with the address sanitizer.
 checked_nightly = ['checked-backup', 'checked-cell_init', 'checked-ephemeral', 'checked-lock',
-  'checked-snapshot', 'checked-tour']
+  'checked-snapshot', 'checked-tour', 'checked-whole_service']
 if get_option('b_sanitize') == 'thread'
   checked_nightly += ['checked-bad_input', 'checked-bad_input_cases', 'checked-bad_input_rim',
     'checked-cli', 'checked-events', 'checked-multi', 'checked-storm']

@@ -16,6 +16,7 @@ from lib import cases, node
 from lib import cell as cells
 from lib.cases import case
 from lib.cell import TOP
+from lib.http_gateway import HttpGateway
 from lib.node import ROOM
 
 PROTO = f"{TOP}/proto"
@@ -208,6 +209,48 @@ def paused() -> None:
                        condition=lambda: not any(lock["holders"] for lock in c.locks(LOCK)))
         example.process.send_signal(signal.SIGCONT)
         assert example.ends(76) == ["lost: the lease is over"]
+
+
+MANY = """
+import {setTimeout as sleep} from "node:timers/promises";
+import {withLock} from "./with_lock.mjs";
+const inside = new Set(), last = new Map();
+const turn = (key, ms) => withLock(`/ls/local/keys/${key}`, async (signal, token) => {
+  if (inside.has(key) || token <= (last.get(key) ?? 0n)) throw new Error("two holders of " + key);
+  inside.add(key), last.set(key, token);
+  if (key === "long") console.log("holding");
+  await sleep(ms, null, {signal});
+  inside.delete(key);
+}, {ttl: 9000});
+await Promise.all([turn("long", 10000), ...Array.from({length: 60}, (_, i) =>
+  turn(`key #${i % 20}`, 1500))]);
+await withLock("/ls/local/busy", () => withLock("/ls/local/busy", () => {}, {wait: 200}))
+  .catch(e => console.log(/busy|in time/.test(e.message) || e.message));
+"""
+
+
+@case
+def with_lock() -> None:
+    """three processes with skewed clocks hold many renewed claims each, through a failover"""
+    cases.needs("faketime")
+    with open(f"{TOP}/docs/node.md", encoding="utf-8") as f:
+        function, usage = re.findall(r"(?s)```js\n(.*?)```", f.read())
+    with cells.Cell(3) as c, HttpGateway(c) as gateway:
+        def start(text, skew):
+            return subprocess.Popen(
+                ["faketime", "-m", "-f", f"+{skew}", "node", "--input-type=module", "-e", text],
+                env=dict(c.env, CHUBBY_HTTP=f"http://{gateway.address}", DONT_FAKE_MONOTONIC="1"),
+                cwd=c.data, stdout=subprocess.PIPE, text=True)
+
+        with open(c.path("with_lock.mjs"), "w", encoding="utf-8") as f:
+            f.write(function)
+        assert start(usage, 0).communicate()[0].startswith("billing with token ")
+        programs = [start(MANY.replace("long", f"long{i}").replace("/busy", f"/busy{i}"), 60 * i)
+                    for i in range(3)]
+        assert [p.stdout.readline() for p in programs] == ["holding\n"] * 3
+        c.fail_over()
+        assert [p.communicate(timeout=2 * cases.HANG_S)[0] for p in programs] == ["true\n"] * 3
+        assert not c.locks()
 
 
 @cases.share

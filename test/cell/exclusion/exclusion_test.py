@@ -159,7 +159,8 @@ def event(strike):
                 PYTHONPATH=f"{cells.TOP}/libchubby/python", PYTHONDONTWRITEBYTECODE="1",
                 CHUBBY_LIBRARY=f"{cells.BUILD}/libchubby/libchubby.so", CHUBBY_HTTP_SECRET=SECRET,
                 CHUBBY_HTTP=f"https://{gateway.address}",
-                CURL_CA_BUNDLE=f"{c.env['CHUBBY_TLS']}/ca.crt")
+                CURL_CA_BUNDLE=f"{c.env['CHUBBY_TLS']}/ca.crt",
+                NODE_EXTRA_CA_CERTS=f"{c.env['CHUBBY_TLS']}/ca.crt")
             with gateway:
                 trial = Trial(c, machine, commands, strike.__name__)
                 strike(trial)

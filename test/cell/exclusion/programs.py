@@ -335,6 +335,19 @@ def node_holder():
     return "node " + shlex.quote(os.path.abspath("lock.mjs"))
 
 
+def node_claim():
+    """The TTL is in milliseconds."""
+    cases.needs("node")
+    Path("with_lock.mjs").write_text(example("docs/node.md", "Hold a lock around a callback", "js"))
+    Path("claim.mjs").write_text(f"""
+        import {{setTimeout as sleep}} from "node:timers/promises";
+        import {{withLock}} from "./with_lock.mjs";
+        await withLock(process.argv[2], async signal => {{
+            for (; !signal.aborted; await sleep(100)) console.log("working");
+        }}, {{ttl: {LEASE_S + DELAY_S}000}});""")
+    return "node " + shlex.quote(os.path.abspath("claim.mjs"))
+
+
 def grpc_wrapper():
     shutil.copy(Path(TOP, "docs/examples/refusal.proto"), ".")
     return f"env CHUBBY_PROTO={shlex.quote(f'{TOP}/proto')} " + script("chubby_lock.py", edit(

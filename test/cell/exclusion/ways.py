@@ -2,6 +2,7 @@
 from typing import Callable, NamedTuple
 
 import programs
+import schedulers
 from programs import SHORT
 
 
@@ -50,6 +51,11 @@ WAYS = {
     "java": Way("{program} lock", programs.java_holder, "/ls/local/orders/java", is_costly=True),
     "java_leader": Way("{program} {path}", programs.java_holder, is_costly=True),
     "node": Way("{program} {path}", programs.node_holder, is_costly=True),
+    "node_claim": Way("{program} {path}", programs.node_claim, is_costly=True),
+    "gocron": Way("{program}", schedulers.gocron_holder, "/ls/local/gocron", is_costly=True),
+    "apscheduler": Way("{program}", schedulers.apscheduler_holder, "/ls/local/apscheduler",
+                       is_costly=True),
+    "celery": Way("{program}", schedulers.celery_holder, "/ls/local/beat", is_costly=True),
     "grpc": Way("{program} {path} {job}", programs.grpc_wrapper, is_costly=True),
 }
 
@@ -67,6 +73,7 @@ PROMISES_LESS = {
     ("background", "time_limit"): BACKGROUND,
     ("claim", "revocation"): CLAIM,
     ("http", "revocation"): CLAIM,
+    ("node_claim", "revocation"): CLAIM,
     (ALL, "unheard_revocation"): UNHEARD,
 }
 
