@@ -325,7 +325,7 @@ static void say_what_is_missing(const struct inquiry *q)
 		line_say("the history of this cell is off: `chubby history-limits --holds N` turns "
 			 "it on");
 	else if (!is_complete(q) && !q->lacks_slots)
-		line_say("the history of this %s reaches back to %s; holds that ended "
+		line_say("the history of this %s is complete from %s; holds that ended "
 			 "earlier may be missing (`chubby history-limits` shows the limits)",
 			 q->recursive ? "directory" : "lock", text);
 }

@@ -12,7 +12,7 @@ bool cell_is_election(const struct cell *c, const struct node *n)
 	uint8_t path[CELL_NUMBERED_PATH_BYTES + sizeof(LEADER_NAME)];
 	const struct node *leader;
 
-	if (n->kind != NODE_DIRECTORY || n->parent == 0 || n->lock == NULL ||
+	if (n == NULL || n->kind != NODE_DIRECTORY || n->parent == 0 || n->lock == NULL ||
 	    n->lock->mode != LOCK_EXCLUSIVE || n->lock->holder_count == 0 ||
 	    n->path.size > CELL_NUMBERED_PATH_BYTES)
 		return false;

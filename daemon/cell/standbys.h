@@ -7,7 +7,8 @@
 
 #include "cell/cell.h"
 
-/* Returns whether the node is the directory of an election that has a leader. */
+/* Returns whether the node is the directory of an election that has a leader. The node is
+ * NULL if it was deleted, and its waiters are still being removed. */
 bool cell_is_election(const struct cell *c, const struct node *n);
 /* Returns whether the waiter is a standby, and therefore not blocked: a probe, or a candidate of an
  * election or of a ZooKeeper leader latch. */

@@ -69,12 +69,13 @@ static void party_edges_add(struct search *s, uint32_t i)
 		edge_add(s, p->session, vertex_of(g, i - 1, !p->is_exclusive), i);
 }
 
-/* The waiters of a lock that still changes hands are making progress, however long they wait. */
+/* The waiters of a lock that still changes hands are making progress, however long they wait. So
+ * are those of a lock without a holder, such as the candidates of an election in its lock-delay. */
 static void grants_spread(struct wait_graph *g)
 {
 	for (uint32_t first = 0, end; first < g->party_count; first = end) {
 		int64_t granted_unix_ms = 0;
-		bool is_doubted = false;
+		bool is_doubted = !g->parties[first].holds;
 
 		for (end = first;
 		     end < g->party_count && (end == first || !g->parties[end].is_first); end++) {

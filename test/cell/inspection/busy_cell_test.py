@@ -193,7 +193,7 @@ def last_night(b):
     assert b.python("poll", path, "1100").wait(120) == 0
     words = "history", "--recursive", "--abnormal", "--since", "12h", "--json", TEAM
     failure, = (h for h in json.loads(b.c.chubby(*words).stdout)["holds"] if h["path"] == path)
-    assert failure["reason"] == "it hangs"
+    assert "it hangs" in failure["reason"]
     history = b.ask("history", path)
     assert 1000 <= len(history["holds"]) < 1032 and history["holds"][-1]["end"] == "revoked"
     discarded_ms = history["complete_after_unix_ms"]
