@@ -10,6 +10,7 @@
  * lock without failures retains nothing, and a crash loop does not erase the last successes.
  *
  * Only abnormal holds are retained when the history lacks space, and none when they are too old.
+ * Claims of one-off names are then not retained, because many programs let them expire by design.
  */
 #include "cell/history.h"
 
@@ -71,6 +72,8 @@ static int32_t page_thin(struct cell *c, struct page_entry *p, bool retains_norm
 										: SERIES_ABNORMAL;
 
 		if (left[to]-- > room[to])
+			continue;
+		if (!retains_normal && page.crowd >= CROWD_FIRST && holds[i].end == HOLD_TIMED_OUT)
 			continue;
 		pages_append(c, page.path, to, page.acl_hash, &holds[i], i == 0);
 		retained++;
