@@ -358,7 +358,7 @@ const struct limit_row session_rows[] = {
 	ROW(sessions_expire, .entries = {ENTRY_SESSION_END}),
 	ROW(sessions_with_locks_closed, .methods = {MESSAGE_END_SESSION},
 	    .entries = {ENTRY_SESSION_END, ENTRY_CONTINUE}),
-	ROW(deaths_reported, .methods = {MESSAGE_REPORT_DEATH}, .kept_mib = 20, .divisor = 10),
+	ROW(deaths_reported, .methods = {MESSAGE_REPORT_DEATH}, .kept_mib = 20, .divisor = 20),
 	ROW(sessions_in_crowds_closed, .methods = {MESSAGE_END_SESSION}),
 	ROW(session_with_nodes_closed, .entries = {ENTRY_NODE_REAP}, .kept_mib = 20, .divisor = 5),
 	ROW(caching_sessions_closed, .methods = {MESSAGE_END_SESSION}),
