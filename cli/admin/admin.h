@@ -99,6 +99,8 @@ extern const char status_certificate_advice[];
  * NULL: it would not. The caller frees the message. */
 char *status_peer_fault_of(const struct asked asked[], uint32_t count, const struct asked *a);
 char *status_peer_fault(const struct asked asked[], uint32_t count);
+/* Returns why this process rejected the certificate of the server at that address, or NULL. */
+const char *status_distrust(const struct asked asked[], uint32_t count, struct bytes address);
 
 /* ---- can_stop.c ----------------------------------------------------------------------------- */
 

@@ -59,6 +59,9 @@ static bool blame_tool(const struct question *q, const struct status_quorum *s, 
 		(void)snprintf(v->reason, sizeof(v->reason),
 			       "replica %u requires a certificate: %s", r->id.n,
 			       status_certificate_advice);
+	} else if (status_distrust(q->asked, q->asked_count, r->address) != NULL) {
+		(void)snprintf(v->reason, sizeof(v->reason), "replica %u cannot be asked: %s",
+			       r->id.n, status_distrust(q->asked, q->asked_count, r->address));
 	} else {
 		(void)snprintf(
 			v->reason, sizeof(v->reason),

@@ -670,7 +670,11 @@ static int no_master(const struct cli *c, const struct view *v)
 	}
 	for (uint32_t i = 0; i < v->row_count; i++)
 		lost += v->rows[i].answered && v->rows[i].status->state == WIRE_REPLICA_LOST;
-	if (heard != NULL)
+	if (heard != NULL &&
+	    status_distrust(v->asked, v->asked_count, heard->status.master_address) != NULL)
+		say("replica %" PRIu32 ", the master, cannot be asked: %s", heard->status.master.n,
+		    status_distrust(v->asked, v->asked_count, heard->status.master_address));
+	else if (heard != NULL)
 		say("no master answers: replica %" PRIu32 " follows replica %" PRIu32
 		    ", which did not answer within %" PRId64 " ms; can %.*s be reached from here?",
 		    heard->status.replica.n, heard->status.master.n, server_timeout_ms(c),
@@ -727,7 +731,10 @@ static int report_certificates(const struct view *v)
 			      : "the replicas could not reconnect after a restart",
 	    fault);
 	free(fault);
-	return v->master == NULL ? error_exit_code(ERROR_UNAVAILABLE) : 0;
+	/* If a majority does not even answer, that needs to be said too. */
+	return v->master == NULL && v->answering > v->voting / 2
+		       ? error_exit_code(ERROR_UNAVAILABLE)
+		       : 0;
 }
 
 static int status_main(const struct cli *c)

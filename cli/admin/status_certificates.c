@@ -46,6 +46,34 @@ char *status_peer_fault_of(const struct asked asked[], uint32_t count, const str
 	return NULL;
 }
 
+const char *status_distrust(const struct asked asked[], uint32_t count, struct bytes address)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		if (!asked[i].answered && bytes_equal(bytes_of_text(asked[i].address), address) &&
+		    operator_certificate_failed(asked[i].o, asked[i].server))
+			return asked[i].error.message;
+	}
+	return NULL;
+}
+
+/* A renewal that is wrong for both ports keeps the tool from asking that replica. Its peers still
+ * pass on its notice, which daemon/tls/health.c words. */
+static char *relayed_fault(const struct asked asked[], uint32_t count, const struct reply *r)
+{
+	static const char begins[] = "other replicas will refuse this one";
+
+	for (uint32_t i = 0; i < r->status.replica_count; i++) {
+		const struct wire_replica_status *s = &r->status.replicas[i];
+
+		if (s->trouble.size >= strlen(begins) &&
+		    memcmp(s->trouble.data, begins, strlen(begins)) == 0 &&
+		    status_distrust(asked, count, s->address) != NULL)
+			return mem_format("replica %" PRIu32 ": %.*s", s->id.n,
+					  (int)s->trouble.size, (const char *)s->trouble.data);
+	}
+	return NULL;
+}
+
 char *status_peer_fault(const struct asked asked[], uint32_t count)
 {
 	char *fault = NULL;
@@ -53,6 +81,8 @@ char *status_peer_fault(const struct asked asked[], uint32_t count)
 	for (uint32_t i = 0; i < count && fault == NULL; i++) {
 		if (is_member(&asked[i]))
 			fault = status_peer_fault_of(asked, count, &asked[i]);
+		if (fault == NULL && is_member(&asked[i]))
+			fault = relayed_fault(asked, count, &asked[i].reply);
 	}
 	return fault;
 }

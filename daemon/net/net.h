@@ -215,6 +215,8 @@ MUST_USE enum error net_certificates_check(const struct net_config *config, cons
  * elsewhere. */
 void net_certificates_review(const struct net *n, struct bytes cell, const char *clients_at,
 			     const char *peers_at);
+/* Changes those addresses, for the later checks. */
+void net_certificates_expect(const struct net *n, const char *clients_at, const char *peers_at);
 /* Returns why the others would refuse this replica under that number and address; NULL: they would
  * not. The caller frees it. */
 char *net_certificate_misfit(const struct net *n, struct replica_id self, const char *peers_at);

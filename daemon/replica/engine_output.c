@@ -153,6 +153,7 @@ void replica_update_peers(struct replica *r)
 
 	net_format_set(r->net, engine_format(r->engine));
 	net_address_set(r->net, replica_peer_address(r));
+	net_certificates_expect(r->net, replica_client_address(r), replica_peer_address(r));
 	for (uint32_t i = 0; i < known_count; i++) {
 		if (!engine_speaks_with(r->engine, known[i]))
 			net_peer_remove(r->net, known[i]);

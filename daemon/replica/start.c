@@ -296,9 +296,8 @@ static bool start_net(struct replica *r)
 		refuse("cannot start", trouble, e);
 		return false;
 	}
-	net_certificates_review(r->net, bytes_of_text(id->cell_name),
-				either(r->config->advertise, own->address),
-				either(r->config->advertise_peer, own->peer_address));
+	net_certificates_review(r->net, bytes_of_text(id->cell_name), replica_client_address(r),
+				replica_peer_address(r));
 	replica_update_peers(r);
 	web_close(r->web);
 	r->web = NULL;

@@ -3,7 +3,8 @@
  * renewal, so without this check the cell would look healthy until the next network outage.
  *
  * Peers are assumed to trust the CAs in this replica's own ca.crt. Clients may trust others, such
- * as public ones. A missing chain therefore counts for them only if an earlier certificate had one.
+ * as public ones. A missing chain therefore counts for them only if an earlier certificate of the
+ * same issuer had one.
  */
 #include "tls/ports.h"
 
@@ -205,26 +206,36 @@ static void notice_keep(struct port_health *h, char kept[TLS_NOTICE_BYTES], char
 	free(notice);
 }
 
+static char *copy_of(const char *text)
+{
+	return text != NULL ? mem_strdup(text) : NULL;
+}
+
 void tls_ports_assess(struct tls_ports *p, const char *const unusable[2], bool have_changed)
 {
 	struct port_health *h = &p->health;
 	struct credentials *c[2];
 	struct port_health known;
-	bool is_trusted;
+	unsigned long issuer = 0;
+	bool is_trusted = false;
 
 	both_take(p, c);
-	is_trusted = have_changed && c[TLS_CLIENTS] != NULL && chain_is_trusted(c[TLS_CLIENTS]);
+	if (c[TLS_CLIENTS] != NULL) {
+		issuer = X509_issuer_name_hash(c[TLS_CLIENTS]->own);
+		is_trusted = have_changed && chain_is_trusted(c[TLS_CLIENTS]);
+	}
 	/* The lock is not held during the verifications, because the event loop takes it too. */
 	pthread_mutex_lock(&h->lock);
-	known.was_trusted = h->was_trusted = h->was_trusted || is_trusted;
+	known.trusted_issuer = h->trusted_issuer = is_trusted ? issuer : h->trusted_issuer;
 	known.self = h->self;
-	memcpy(known.addresses, h->addresses, sizeof(h->addresses));
+	for (int port = 0; port < 2; port++)
+		known.addresses[port] = copy_of(h->addresses[port]);
 	pthread_mutex_unlock(&h->lock);
 	for (int port = 0; port < 2; port++) {
 		char *notice = port == TLS_PEERS
 				       ? peers_notice(c[port], known.self, known.addresses[port])
 				       : clients_notice(c[port], known.addresses[port],
-							known.was_trusted);
+							issuer == known.trusted_issuer);
 		const bool logs = notice != NULL; /* reload.c has logged unusable files */
 
 		if (notice == NULL && unusable[port] != NULL)
@@ -232,10 +243,21 @@ void tls_ports_assess(struct tls_ports *p, const char *const unusable[2], bool h
 					    "earlier ones last only until a restart: %s",
 					    purposes[port], unusable[port]);
 		notice_keep(h, h->fault[port], notice, logs);
+		free(known.addresses[port]);
 	}
 	if (have_changed)
 		notice_keep(h, h->shared_root, shared_root_notice(c), true);
 	both_release(c);
+}
+
+void tls_ports_addresses_set(struct tls_ports *p, const char *clients_at, const char *peers_at)
+{
+	pthread_mutex_lock(&p->health.lock);
+	free(p->health.addresses[TLS_CLIENTS]);
+	free(p->health.addresses[TLS_PEERS]);
+	p->health.addresses[TLS_CLIENTS] = copy_of(clients_at);
+	p->health.addresses[TLS_PEERS] = copy_of(peers_at);
+	pthread_mutex_unlock(&p->health.lock);
 }
 
 void tls_ports_review(struct tls_ports *p, struct replica_id self, struct bytes cell,
@@ -245,11 +267,9 @@ void tls_ports_review(struct tls_ports *p, struct replica_id self, struct bytes 
 	char *notices[2] = {0};
 
 	pthread_mutex_lock(&p->health.lock);
-	CHECK(p->health.self.n == 0);
 	p->health.self = self;
-	p->health.addresses[TLS_CLIENTS] = clients_at != NULL ? mem_strdup(clients_at) : NULL;
-	p->health.addresses[TLS_PEERS] = peers_at != NULL ? mem_strdup(peers_at) : NULL;
 	pthread_mutex_unlock(&p->health.lock);
+	tls_ports_addresses_set(p, clients_at, peers_at);
 	both_take(p, c);
 	if (c[TLS_CLIENTS] != NULL && c[TLS_PEERS] != NULL)
 		notices[0] = credentials_pki_mistake(c[TLS_CLIENTS], c[TLS_PEERS], cell);

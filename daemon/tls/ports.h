@@ -17,7 +17,8 @@ struct tls_ports {
 		pthread_mutex_t lock; /* guards the rest */
 		struct replica_id self;
 		char *addresses[2]; /* owned; those that others dial; NULL: not known */
-		bool was_trusted;   /* a certificate for clients has had a chain to its ca.crt */
+		/* the issuer of the latest certificate for clients with a chain to ca.crt */
+		unsigned long trusted_issuer;
 		char fault[2][TLS_NOTICE_BYTES], shared_root[TLS_NOTICE_BYTES];
 	} health;
 	struct reload *reload; /* owned by its thread; NULL: the directories are not read again */

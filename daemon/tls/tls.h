@@ -121,10 +121,11 @@ char *tls_ports_peer_notice(struct tls_ports *p, struct replica_id self, const c
 /* Returns the replica that the certificate of the peers' port names; 0: it names none. */
 struct replica_id tls_ports_own_replica(struct tls_ports *p);
 /* Writes all such things to the log: others would refuse this replica, and their logs are
- * elsewhere. Later readings of the directories check the same number and addresses. Call it
- * at most once. */
+ * elsewhere. Later readings of the directories check the same number and addresses. */
 void tls_ports_review(struct tls_ports *p, struct replica_id self, struct bytes cell,
 		      const char *clients_at, const char *peers_at);
+/* Changes those addresses. */
+void tls_ports_addresses_set(struct tls_ports *p, const char *clients_at, const char *peers_at);
 
 /* Returns the version of the library that is loaded, such as "3.0.17". */
 const char *tls_openssl_version(void);

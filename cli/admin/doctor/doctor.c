@@ -162,7 +162,8 @@ static bool look_at_unreachable_master(const struct diagnosis *p, struct finding
 
 		if (!is_unreachable_master(p, s->id))
 			continue;
-		if ((p->quorum.wants_certificate >> i & 1) != 0)
+		if ((p->quorum.wants_certificate >> i & 1) != 0 ||
+		    status_distrust(p->asked, p->count, s->address) != NULL)
 			return true; /* look_at_members() has reported that */
 		find(f, VERDICT_WRONG, "master",
 		     "check firewalls and routes from this machine to that address; if the master "
@@ -180,9 +181,18 @@ static void look_at_members(const struct diagnosis *p, struct findings *f)
 
 	for (uint32_t i = 0; i < known->status.replica_count; i++) {
 		const struct wire_replica_status *s = &known->status.replicas[i];
+		const char *distrust = status_distrust(p->asked, p->count, s->address);
 
 		/* Without a majority the cell cannot change its members. */
-		if (is_foreign(p, s->address))
+		if (distrust != NULL && answer_of(p, s->id) == NULL)
+			find(f, VERDICT_WRONG, "certificates",
+			     "repair tls.crt in that replica's `tls` directory, which it loads "
+			     "without a restart, or add its CA to the clients' ca.crt",
+			     "replica %" PRIu32 " runs, but this process rejects it: %s%s%.*s",
+			     s->id.n, distrust, s->trouble.size > 0 ? "; it reports: " : "",
+			     (int)s->trouble.size,
+			     s->trouble.size > 0 ? (const char *)s->trouble.data : "");
+		else if (is_foreign(p, s->address))
 			find(f, VERDICT_WRONG, "replicas",
 			     "stop it, and start the replica of this cell there, on the directory "
 			     "that was made for it",

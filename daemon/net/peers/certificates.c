@@ -22,6 +22,11 @@ void net_certificates_review(const struct net *n, struct bytes cell, const char 
 	tls_ports_review(n->tls, n->peers->self.replica, cell, clients_at, peers_at);
 }
 
+void net_certificates_expect(const struct net *n, const char *clients_at, const char *peers_at)
+{
+	tls_ports_addresses_set(n->tls, clients_at, peers_at);
+}
+
 struct tls_ports *net_certificates(const struct net *n)
 {
 	return n->tls;

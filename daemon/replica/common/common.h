@@ -41,6 +41,8 @@ void replica_post(struct replica *r, struct posted_event p);
 const struct store_member *replica_own_member(const struct replica *r);
 /* Returns where the others reach this replica, by its settings, or as the members expect it. */
 const char *replica_peer_address(const struct replica *r);
+/* Returns where clients are told to reach it. */
+const char *replica_client_address(const struct replica *r);
 /* Returns where this replica listens for others, in a form that they can use,
  * as far as it can tell. */
 const char *replica_listens_at(const struct replica *r);

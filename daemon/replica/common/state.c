@@ -26,6 +26,20 @@ const char *replica_peer_address(const struct replica *r)
 	return replica_own_member(r)->peer_address;
 }
 
+const char *replica_client_address(const struct replica *r)
+{
+	uint32_t count;
+	const struct engine_member *members = engine_members(r->engine, &count);
+
+	if (r->config->advertise != NULL)
+		return r->config->advertise;
+	for (uint32_t i = 0; i < count; i++) {
+		if (replica_equal(members[i].replica, r->identity->self))
+			return members[i].address;
+	}
+	return replica_own_member(r)->address;
+}
+
 /* Returns where this replica listens. The settings count first here, since the members may expect
  * it at an address where it never was. */
 const char *replica_listens_at(const struct replica *r)

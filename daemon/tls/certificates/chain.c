@@ -1,13 +1,20 @@
 #include "tls/certificates/chain.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 
 #include <openssl/err.h>
 #include <stdio.h>
 #include <string.h>
 
-/* A renewed CA can stand beside its predecessors, and then extends the chain's life. */
-#define RENEWALS_MAX 4
+#define DAY_S ((int64_t)24 * 3600)
+
+/* Each age begins so long before the end, or when this part of the whole life is left. */
+static const struct {
+	int64_t before_s, part;
+} ages[] = {[CREDENTIALS_OLD] = {30 * DAY_S, 4},
+	    [CREDENTIALS_LAST_DAYS] = {7 * DAY_S, 12},
+	    [CREDENTIALS_EXPIRED] = {0, 1}};
 
 /* Returns the chain that is valid at that time, or NULL. The caller frees it. */
 static STACK_OF(X509) *
@@ -39,40 +46,59 @@ static bool contains(const STACK_OF(X509) * all, const X509 *one)
 	return false;
 }
 
-static void note_expiry(struct credentials *c, const STACK_OF(X509) * chain)
+/* A renewed CA has the name and the key of its predecessor, and may stand beside it. */
+static const X509 *renewed(const X509 *one, const STACK_OF(X509) * others)
 {
-	const X509 *first;
-	char name[NAME_TEXT_BYTES];
-	int i = 0;
+	for (int i = 0; i < sk_X509_num(others); i++) {
+		const X509 *other = sk_X509_value(others, i);
 
-	c->expires_unix_s = first_end_unix_s(chain);
-	do
-		first = sk_X509_value(chain, i++);
-	while (unix_s_of(X509_get0_notAfter(first)) != c->expires_unix_s);
-	c->begins_unix_s = unix_s_of(X509_get0_notBefore(first));
-	text_of_name(X509_get_subject_name(first), name);
-	if (i == 1)
-		snprintf(c->expiring, sizeof(c->expiring), "tls.crt");
-	else
-		snprintf(c->expiring, sizeof(c->expiring), "its CA \"%s\" in %s", name,
-			 contains(c->authority_stack, first) ? "ca.crt" : "tls.crt");
+		if (X509_subject_name_cmp(one, other) == 0 &&
+		    EVP_PKEY_eq(X509_get0_pubkey(one), X509_get0_pubkey(other)) == 1 &&
+		    unix_s_of(X509_get0_notAfter(other)) > unix_s_of(X509_get0_notAfter(one)))
+			one = other;
+	}
+	return one;
+}
+
+static void stages_add(struct credentials *c, const X509 *one, bool is_own)
+{
+	const int64_t end_unix_s = unix_s_of(X509_get0_notAfter(one));
+	const int64_t life_s = end_unix_s - unix_s_of(X509_get0_notBefore(one));
+	char name[NAME_TEXT_BYTES];
+
+	text_of_name(X509_get_subject_name(one), name);
+	for (int age = CREDENTIALS_OLD; age <= CREDENTIALS_EXPIRED; age++) {
+		struct credentials_stage *s = &c->stages[age];
+		const int64_t before_s = time_earlier(ages[age].before_s,
+						      time_later(life_s, 0) / ages[age].part);
+
+		if (!is_own && end_unix_s - before_s >= s->begins_unix_s)
+			continue;
+		*s = (struct credentials_stage){end_unix_s - before_s, end_unix_s, "tls.crt"};
+		if (!is_own)
+			snprintf(s->what, sizeof(s->what), "its CA \"%s\" in %s", name,
+				 contains(c->authority_stack, one) ? "ca.crt" : "tls.crt");
+	}
 }
 
 void chain_find_expiry(struct credentials *c)
 {
-	const int64_t own_end_unix_s = unix_s_of(X509_get0_notAfter(c->own));
-	int64_t unix_s = TLS_ANY_TIME;
+	STACK_OF(X509) *verified = chain_at(c->store, c->own, c->own_chain,
+					    clock_wall_unix_ms() / 1000);
+	const STACK_OF(X509) * chain;
 
-	note_expiry(c, c->own_chain);
-	for (int i = 0; i <= RENEWALS_MAX && unix_s <= own_end_unix_s; i++) {
-		STACK_OF(X509) *chain = chain_at(c->store, c->own, c->own_chain, unix_s);
-
-		if (chain == NULL)
-			return;
-		note_expiry(c, chain);
-		sk_X509_pop_free(chain, X509_free);
-		unix_s = c->expires_unix_s + 1;
-	}
+	if (verified == NULL)
+		verified = chain_at(c->store, c->own, c->own_chain, TLS_ANY_TIME);
+	chain = verified != NULL ? verified : c->own_chain;
+	stages_add(c, c->own, true);
+	for (int i = 1; i < sk_X509_num(chain); i++)
+		stages_add(c,
+			   renewed(renewed(sk_X509_value(chain, i), c->own_chain),
+				   c->authority_stack),
+			   false);
+	c->expires_unix_s = c->stages[CREDENTIALS_EXPIRED].expires_unix_s;
+	sk_X509_pop_free(verified, X509_free);
+	ERR_clear_error();
 }
 
 static bool leads_to(X509_STORE *store, X509 *certificate, STACK_OF(X509) * others)

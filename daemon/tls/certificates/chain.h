@@ -1,11 +1,11 @@
-/* chain: what follows from a port's own certificates and its CAs, whatever the time is. */
+/* chain: what follows from a port's own certificates and its CAs. */
 #ifndef CHUBBY_TLS_CHAIN_H
 #define CHUBBY_TLS_CHAIN_H
 
 #include "tls/certificates/credentials.h"
 
-/* Sets the expiry to the time from which no chain to a CA in ca.crt is valid. Without such a chain,
- * it is that of the first certificate in tls.crt to expire. */
+/* Sets the expiry and the stages, from the chain to a CA in ca.crt, or else from all of tls.crt.
+ * Each certificate is judged by its own lifetime, so a short-lived one does not hide its CA. */
 void chain_find_expiry(struct credentials *c);
 /* Sets `trust`. */
 void chain_describe_trust(struct credentials *c);

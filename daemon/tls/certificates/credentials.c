@@ -12,8 +12,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DAY_S INT64_C(86400)
-
 /* Returns the text of a file, or NULL with a sentence. */
 static char *read_text(const char *directory, const char *name, char **ret_trouble)
 {
@@ -204,34 +202,18 @@ bool credentials_are_current(const struct credentials *c)
 	       (c->is_server_only || file_has(c->directory, "ca.crt", c->authorities, false));
 }
 
-/* Each age begins so long before the end, or when this part of the whole life is left. */
-static const struct {
-	enum credentials_age age;
-	int64_t before_s, part;
-} ages[] = {{CREDENTIALS_LAST_DAYS, 7 * DAY_S, 12}, {CREDENTIALS_OLD, 30 * DAY_S, 4}};
-
-static int64_t age_begins_s(const struct credentials *c, size_t i)
-{
-	return time_earlier(ages[i].before_s,
-			    (c->expires_unix_s - c->begins_unix_s) / ages[i].part);
-}
-
 int64_t credentials_warning_s(const struct credentials *c)
 {
-	return age_begins_s(c, 0);
+	return c->expires_unix_s - c->stages[CREDENTIALS_LAST_DAYS].begins_unix_s;
 }
 
 enum credentials_age credentials_age(const struct credentials *c, int64_t now_unix_s)
 {
-	int64_t left_s = c->expires_unix_s - now_unix_s;
+	enum credentials_age age = CREDENTIALS_EXPIRED;
 
-	if (left_s <= 0)
-		return CREDENTIALS_EXPIRED;
-	for (size_t i = 0; i < sizeof(ages) / sizeof(ages[0]); i++) {
-		if (left_s <= age_begins_s(c, i))
-			return ages[i].age;
-	}
-	return CREDENTIALS_FRESH;
+	while (age > CREDENTIALS_FRESH && now_unix_s < c->stages[age].begins_unix_s)
+		age--;
+	return age;
 }
 
 char *credentials_age_notice(const struct credentials *c, int64_t now_unix_s, const char *purpose)
@@ -241,11 +223,11 @@ char *credentials_age_notice(const struct credentials *c, int64_t now_unix_s, co
 
 	if (age == CREDENTIALS_FRESH)
 		return NULL;
-	text_of_time(c->expires_unix_s, when);
+	text_of_time(c->stages[age].expires_unix_s, when);
 	return mem_format("the certificate for %s expire%s on %s (%s): replace the files in %s, "
 			  "which needs no restart",
-			  purpose, age == CREDENTIALS_EXPIRED ? "d" : "s", when, c->expiring,
-			  c->directory);
+			  purpose, age == CREDENTIALS_EXPIRED ? "d" : "s", when,
+			  c->stages[age].what, c->directory);
 }
 
 /* Compares keys: the same authority may have several certificates. */

@@ -19,9 +19,12 @@ struct credentials {
 	STACK_OF(X509) * authority_stack; /* all of ca.crt */
 	X509_STORE *store;
 	bool is_server_only; /* ca.crt is not read, and no authority is trusted */
-	/* Of the certificate in the own chain that expires first: see chain_find_expiry(). */
-	int64_t begins_unix_s, expires_unix_s;
-	char expiring[NAME_TEXT_BYTES + 32]; /* names it and its file */
+	/* For each age, the certificate of the own chain that reaches it first. */
+	struct credentials_stage {
+		int64_t begins_unix_s, expires_unix_s;
+		char what[NAME_TEXT_BYTES + 32]; /* names it and its file */
+	} stages[CREDENTIALS_EXPIRED + 1];
+	int64_t expires_unix_s; /* of the chain */
 	struct tls_trust trust;
 };
 

@@ -317,7 +317,10 @@ char *verify_own_as_peer(const struct credentials *c, int64_t now_unix_s, struct
 			 const char *host)
 {
 	const struct bytes all = bytes_of_text(c->certificates);
+	const struct certificate_chain chain = {all, all};
+	char *refusal = tls_verify_peer(c, &chain, now_unix_s, self, host, true);
 
-	return tls_verify_peer(c, &(struct certificate_chain){all, all}, now_unix_s, self, host,
-			       true);
+	/* A replica also dials, and a CA can be limited to one of the two uses. */
+	return refusal != NULL ? refusal
+			       : tls_verify_peer(c, &chain, now_unix_s, self, host, false);
 }
