@@ -153,7 +153,7 @@ static void restore_wait_ends(struct host *h)
 
 const struct limit_row claim_rows[] = {
 	ROW(deep_nodes_claimed, .methods = {MESSAGE_CLAIM, MESSAGE_EXTEND, MESSAGE_UNCLAIM},
-	    .entries = {ENTRY_CLAIM, ENTRY_EXTEND, ENTRY_UNCLAIM}, .kept_mib = 6, .divisor = 2),
+	    .entries = {ENTRY_CLAIM, ENTRY_EXTEND, ENTRY_UNCLAIM}, .kept_mib = 4, .divisor = 2),
 	ROW(crowd_of_claims_granted, .methods = {MESSAGE_UNCLAIM}, .kept_mib = 20, .divisor = 30),
 	ROW(crowd_of_claims_passed_over, .methods = {MESSAGE_CLAIM}, .kept_mib = 20, .divisor = 30),
 	ROW(claims_expire, .entries = {ENTRY_CLAIM_CLOCK}, .kept_mib = 8, .divisor = 40),

@@ -7,9 +7,11 @@
  * record. Whenever the job has no open call, the lock must be as the job left it.
  *
  * Workers renew the claim at any time, by extending it or by repeating its request, and the job may
- * extend it too. Renewals must not starve another request, and a late extension must never reach a
- * later claim. The model has no time: every stamp counts as recent. A pause of the renewals only
- * refuses requests, so for safety it may end at any moment, and for progress it lasts long enough.
+ * extend it too. Extensions must not starve any request, and repeated claims no release. A late
+ * extension must never reach a later claim.
+ *
+ * The model has no time: every stamp counts as recent. A pause of the renewals only refuses
+ * requests, so for safety it may end at any moment, and for progress it lasts long enough.
  *
  * usage: claim_stamps [NAME=NUMBER...], names as in the table `options`. Exit status 1: a
  * violation.
@@ -28,18 +30,25 @@ static int streams = 1;  /* Only the stream of the latest accepted request needs
 static int passes = 1;   /* An extension passes the extensions that have overtaken it. */
 static int alone = 1;    /* A claim or a release does not pass them. */
 static int yields = 1;   /* Instead, extensions pause until it has been sent again. */
-static int repeats = 1;  /* Repeated claims pause too. */
-static int favours = 1;  /* The pause does not hold back the sender for which it began. */
+static int repeats = 1;  /* Repeated claims pause for a release. */
 static int turns = 1;    /* A stamp that only repeated claims have overtaken begins a pause. */
 static int bars = 1;     /* No stamp passes a claim or a release. */
 static int inherits = 1; /* A new record takes the forgotten requests for claims or releases. */
 
 static const struct search_option options[] = {
-	{"compares", &compares, 1}, {"bound", &bound, 1},     {"floors", &floors, 1},
-	{"early", &early, 1},       {"streams", &streams, 1}, {"passes", &passes, 1},
-	{"alone", &alone, 1},       {"yields", &yields, 1},   {"bars", &bars, 1},
-	{"inherits", &inherits, 1}, {"repeats", &repeats, 1}, {"favours", &favours, 1},
-	{"turns", &turns, 1},       {NULL, NULL, 0},
+	{"compares", &compares, 1},
+	{"bound", &bound, 1},
+	{"floors", &floors, 1},
+	{"early", &early, 1},
+	{"streams", &streams, 1},
+	{"passes", &passes, 1},
+	{"alone", &alone, 1},
+	{"yields", &yields, 1},
+	{"bars", &bars, 1},
+	{"inherits", &inherits, 1},
+	{"repeats", &repeats, 1},
+	{"turns", &turns, 1},
+	{NULL, NULL, 0},
 };
 
 enum { STREAMS = 3, STEPS = 3, EPOCHS = 2, LOG = 2, COUNTS = 6 };
@@ -157,7 +166,7 @@ static void progress_check(struct state s, struct request again, int renewal)
 			record(&s, STREAMS, renewal);
 			turn = renewal == CLAIM && (i == 0 || !turns) ? s.record : turn;
 		}
-		if (is_current(&s, &again) && (!is_paused || again.kind == RELEASE || favours))
+		if (is_current(&s, &again))
 			return;
 		is_paused = is_paused || again.stamp.count >= turn;
 	}
@@ -173,7 +182,8 @@ static void request_arrives(struct state s, int stream)
 		answer(&s, stream, false);
 		visit(&s, "a request is refused", stream);
 		progress_check(s, r, EXTEND);
-		progress_check(s, r, CLAIM);
+		if (r.kind == RELEASE)
+			progress_check(s, r, CLAIM);
 		return;
 	}
 	s.log[s.log[0].kind != NONE] = (struct request){.kind = r.kind, .stream = r.stream};

@@ -65,7 +65,7 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
       'logged'],
     'claim_calls': ['fresh', 'named', 'fenced', 'repeats', 'leaves'],
     'claim_stamps': ['compares', 'bound', 'floors', 'early', 'streams', 'passes', 'alone',
-      'yields', 'repeats', 'favours', 'turns', 'bars', 'inherits'],
+      'yields', 'repeats', 'turns', 'bars', 'inherits'],
     'claim_absence': ['continues', 'rechecks', 'recalls', 'expects', 'returns', 'inherits'],
     'claim_queue': ['skips', 'spares', 'rechecks', 'compares', 'numbered'],
     'reap': ['empties', 'inherits', 'leases', 'compares', 'removes', 'confirms', 'proves',

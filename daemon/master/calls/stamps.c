@@ -13,14 +13,10 @@ struct claim_stamp_record {
 	uint64_t key, count;
 	uint64_t barrier; /* Only extensions were accepted after this count. */
 	uint64_t turn;    /* Only extensions and repeated claims were accepted after this one. */
-	bool is_claimed;  /* No release has followed the latest claim. */
 	struct stream_id stream;
-	/* Until that count, renewals wait for the sender that has this stream, or that was refused
-	 * with this count. */
-	struct {
-		uint64_t until, count;
-		struct stream_id stream;
-	} pause;
+	uint64_t paused_until : 62; /* the count until which no extension is accepted */
+	bool pauses_claims : 1;     /* Neither is a claim. */
+	bool is_claimed : 1;        /* No release has followed the latest claim. */
 };
 
 /* The oldest record is replaced, so its count is at least that of every forgotten one. */
@@ -108,30 +104,32 @@ bool claim_stamp_trails_extensions(const struct claim_stamps *s, const struct cl
 }
 
 /* The age of the stamp is at least its sender's round-trip time. */
-void claim_renewals_pause(struct claim_stamps *s, const struct claim_change *claim,
-			  struct stream_id stream, struct wire_stamp stamp, int64_t limit_ns)
+void claim_renewals_pause(struct claim_stamps *s, enum entry_kind kind,
+			  const struct claim_change *claim, struct wire_stamp stamp,
+			  int64_t limit_ns)
 {
 	struct claim_stamp_record *r = record_of(s, claim);
+	const bool is_release = kind == ENTRY_UNCLAIM;
 	int64_t age_ns, pause_ns;
 
-	if (r == NULL || !is_recent(s, stamp, r->turn) || r->pause.until > s->count)
+	if (r == NULL || !is_recent(s, stamp, is_release ? r->turn : r->barrier) ||
+	    claim_renewals_are_paused(s, is_release ? ENTRY_CLAIM : ENTRY_EXTEND, claim))
 		return;
 	age_ns = (int64_t)(s->count - stamp.count) * NS_PER_COUNT;
 	pause_ns = time_earlier(age_ns + age_ns / 2 + PAUSE_SLACK_NS, limit_ns);
 	if (pause_ns <= 0)
 		return;
-	r->pause.count = ++s->count;
-	r->pause.until = s->count + (uint64_t)pause_ns / NS_PER_COUNT;
-	r->pause.stream = stream;
+	r->paused_until = s->count + (uint64_t)pause_ns / NS_PER_COUNT;
+	r->pauses_claims = is_release;
 }
 
-bool claim_renewals_are_paused(const struct claim_stamps *s, const struct claim_change *claim,
-			       struct stream_id stream, struct wire_stamp stamp)
+bool claim_renewals_are_paused(const struct claim_stamps *s, enum entry_kind kind,
+			       const struct claim_change *claim)
 {
 	const struct claim_stamp_record *r = record_of(s, claim);
 
-	return r != NULL && r->pause.until > s->count && stamp.count != r->pause.count &&
-	       (stream.n == 0 || stream.n != r->pause.stream.n);
+	return r != NULL && r->paused_until > s->count &&
+	       (kind == ENTRY_EXTEND || r->pauses_claims);
 }
 
 bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_change *claim,
@@ -156,7 +154,7 @@ void claim_stamps_note(struct claim_stamps *s, enum entry_kind kind,
 		*r = (struct claim_stamp_record){.key = key, .barrier = r->count, .turn = r->count};
 	r->count = ++s->count;
 	r->stream = stream;
-	r->pause.until = 0;
+	r->paused_until = 0;
 	if (kind == ENTRY_EXTEND)
 		return;
 	r->barrier = r->count;

@@ -11,8 +11,9 @@
  * Many workers may renew one claim, by extending it or by repeating its request, and a distant
  * sender would then never have a current stamp. Extensions do not conflict with each other, so one
  * with a recent stamp passes those that have overtaken it. No other request passes, because its
- * sender may rely on the outcome. It is refused, and the renewals of other senders pause until it
- * has been sent again. The count keeps up with the clock, and so shows a stamp's age.
+ * sender may rely on the outcome. It is refused, and the extensions pause until it has been sent
+ * again. Repeated claims pause only for a release: they would otherwise keep pausing each other.
+ * The count keeps up with the clock, and so shows a stamp's age.
  *
  * Nothing is replicated, because a stamp is valid only in its epoch. The table has a fixed size,
  * and a forgotten record costs at most one more round trip. test/model/claim_stamps.c is the model.
@@ -44,13 +45,14 @@ bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_cha
 /* Returns whether the stamp is recent, and only extensions have been accepted since. */
 bool claim_stamp_trails_extensions(const struct claim_stamps *s, const struct claim_change *claim,
 				   struct wire_stamp stamp);
-/* If the stamp is recent, and only renewals have been accepted since, this pauses them for its
- * sender, at most for `limit_ns`. Refuse the request with the next claim_stamp_now(). */
-void claim_renewals_pause(struct claim_stamps *s, const struct claim_change *claim,
-			  struct stream_id stream, struct wire_stamp stamp, int64_t limit_ns);
-/* Returns whether a renewal of this sender must wait for the request of another one. */
-bool claim_renewals_are_paused(const struct claim_stamps *s, const struct claim_change *claim,
-			       struct stream_id stream, struct wire_stamp stamp);
+/* Follows the refusal of a request of that kind. If only renewals have overtaken its recent stamp,
+ * they pause for it, at most for `limit_ns`. */
+void claim_renewals_pause(struct claim_stamps *s, enum entry_kind kind,
+			  const struct claim_change *claim, struct wire_stamp stamp,
+			  int64_t limit_ns);
+/* `kind` is ENTRY_EXTEND or ENTRY_CLAIM. */
+bool claim_renewals_are_paused(const struct claim_stamps *s, enum entry_kind kind,
+			       const struct claim_change *claim);
 /* Returns whether this is the stamp of the latest accepted request about the claim. */
 bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_change *claim,
 			   struct wire_stamp stamp);

@@ -54,15 +54,14 @@ static bool stamp_admits(struct master *m, const struct inbound *in, const struc
 	/* The request may be a late copy, for which the claim must not expire. */
 	if (d->claim != NULL)
 		limit_ns = (d->claim->claim->deadline_ms - c->clock_ms) * NS_PER_MS / 2;
-	claim_renewals_pause(&m->claims.stamps, c, in->stream, stamp, limit_ns);
+	claim_renewals_pause(&m->claims.stamps, d->entry.kind, c, stamp, limit_ns);
 	return false;
 }
 
 /* Answers the call if it must give way to a request that renewals have overtaken. */
 static bool renewal_yields(struct master *m, const struct inbound *in, const struct draft *d)
 {
-	if (!claim_renewals_are_paused(&m->claims.stamps, &d->entry.claim, in->stream,
-				       in->r->claim.stamp))
+	if (!claim_renewals_are_paused(&m->claims.stamps, d->entry.kind, &d->entry.claim))
 		return false;
 	claim_reply_retry(m, in->call, in->r->kind,
 			  "another request about this claim goes first; send the request again");

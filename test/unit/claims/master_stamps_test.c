@@ -84,35 +84,32 @@ static void extensions_pause_for_a_release_that_they_have_overtaken(void **state
 		done(w, MESSAGE_EXTEND, "a");
 		stamp = expect_stale(w, 2, MESSAGE_UNCLAIM, "a", stamp);
 		world_pass(w, 500 * NS_PER_MS);
-		assert_int_equal(stamped(w, 1, MESSAGE_EXTEND, "a", current(w))->error,
+		assert_int_equal(stamped(w, 1, MESSAGE_EXTEND, "a", stamp)->error,
 				 ERROR_UNAVAILABLE);
 	}
 	assert_true(stamped(w, 2, MESSAGE_UNCLAIM, "a", stamp)->unclaim.released);
 	assert_int_equal(stamped(w, 1, MESSAGE_EXTEND, "a", current(w))->error, ERROR_LOCK_LOST);
 }
 
-static void repeated_claims_pause_for_any_request_that_they_have_overtaken(void **state)
+static void repeated_claims_pause_only_for_a_release(void **state)
 {
-	static const enum message_kind kinds[] = {MESSAGE_EXTEND, MESSAGE_CLAIM, MESSAGE_UNCLAIM};
 	struct world *w = *state;
+	const struct wire_stamp first = done(w, MESSAGE_CLAIM, "a")->stamp;
+	struct wire_stamp stamp;
 
-	for (uint64_t i = 0; i < 6; i++) {
-		const uint64_t far = i % 2 * 2; /* Without a stream, the stamp names the sender. */
-		const enum message_kind kind = kinds[i / 2];
-		const struct wire_stamp first = done(w, MESSAGE_CLAIM, "a")->stamp;
-		struct wire_stamp stamp;
-
-		world_pass(w, 150 * NS_PER_MS);
-		done(w, MESSAGE_CLAIM, "a");
-		stamp = expect_stale(w, far, kind, "a", first);
-		world_pass(w, 150 * NS_PER_MS);
-		assert_int_equal(stamped(w, 1, MESSAGE_CLAIM, "a", current(w))->error,
-				 ERROR_UNAVAILABLE);
-		assert_int_equal(stamped(w, far, kind, "a", stamp)->error, ERROR_OK);
-		done(w, MESSAGE_CLAIM, "a");
-		world_pass(w, CLAIM_STAMP_RECENT_NS);
-		expect_stale(w, far, kind, "a", stamp);
-	}
+	world_pass(w, 150 * NS_PER_MS);
+	done(w, MESSAGE_CLAIM, "a");
+	expect_stale(w, 2, MESSAGE_CLAIM, "a", first);
+	expect_stale(w, 2, MESSAGE_EXTEND, "a", first);
+	done(w, MESSAGE_EXTEND, "a");
+	done(w, MESSAGE_CLAIM, "a");
+	stamp = expect_stale(w, 2, MESSAGE_UNCLAIM, "a", first);
+	world_pass(w, 150 * NS_PER_MS);
+	assert_int_equal(stamped(w, 1, MESSAGE_CLAIM, "a", stamp)->error, ERROR_UNAVAILABLE);
+	assert_true(stamped(w, 2, MESSAGE_UNCLAIM, "a", stamp)->unclaim.released);
+	done(w, MESSAGE_CLAIM, "a");
+	expect_stale(w, 2, MESSAGE_UNCLAIM, "a", stamp);
+	done(w, MESSAGE_CLAIM, "a");
 }
 
 static void a_late_copy_from_before_the_claim_pauses_nothing(void **state)
@@ -191,7 +188,7 @@ int main(void)
 		TEST(a_request_without_a_stamp_counts_before_it_is_applied),
 		TEST(only_a_recent_stamp_passes_extensions),
 		TEST(extensions_pause_for_a_release_that_they_have_overtaken),
-		TEST(repeated_claims_pause_for_any_request_that_they_have_overtaken),
+		TEST(repeated_claims_pause_only_for_a_release),
 		TEST(a_late_copy_from_before_the_claim_pauses_nothing),
 		TEST(a_failover_voids_all_stamps),
 		TEST(a_grant_is_undone_unless_another_request_has_followed),
