@@ -154,7 +154,7 @@ static int obtain(struct holding *h, void *once)
 		}
 	}
 	if (h->held)
-		(void)once_is_due(h, once, TIME_NEVER, &status);
+		(void)once_is_due(h, once, open_until_ns(h), &status);
 	return status;
 }
 

@@ -1,6 +1,8 @@
 /* Reads a file in a client's session, and writes one under the guard of a hold. */
 #include "holds/errand.h"
 
+#include <string.h>
+
 #include "api/api.h"
 #include "base/check.h"
 
@@ -76,6 +78,16 @@ static enum chubby_code guarded(struct chubby_hold *h, struct attempt *a, struct
 	return code;
 }
 
+/* The application knows of a write, but not of the transaction that carries it. */
+static enum chubby_code failure_explain(struct attempt *a, enum chubby_code code)
+{
+	static const char position[] = "counted from 0: ";
+	const struct chubby_error inner = a->error;
+	const char *why = code != CHUBBY_OK ? strstr(inner.message, position) : NULL;
+
+	return why != NULL ? attempt_fail(a, code, "%s", why + strlen(position)) : code;
+}
+
 static enum chubby_code file_write(struct chubby_hold *h, struct attempt *a, struct chubby_op op)
 {
 	for (;;) {
@@ -120,7 +132,7 @@ static enum chubby_code write_held(struct chubby_hold *h, struct chubby_op op, i
 	k->users++;
 	errand_begin(&errand, &h->writes, "write", op.path);
 	errand_attempt_begin(&errand, k, errand_deadline(wait_ms), &a);
-	code = attempt_end(&a, file_write(h, &a, op), ret_error);
+	code = attempt_end(&a, failure_explain(&a, file_write(h, &a, op)), ret_error);
 	errand_end(&errand);
 	hold_connection_put(k);
 	return code;

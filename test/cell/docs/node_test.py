@@ -225,7 +225,7 @@ const turn = (key, ms) => withLock(`/ls/local/keys/${key}`, async (signal, token
 await Promise.all([turn("long", 10000), ...Array.from({length: 60}, (_, i) =>
   turn(`key #${i % 20}`, 1500))]);
 await withLock("/ls/local/busy", () => withLock("/ls/local/busy", () => {}, {wait: 200}))
-  .catch(e => console.log(/busy|in time/.test(e.message) || e.message));
+  .catch(e => console.log(e.code === "BUSY" || e.message));
 """
 
 

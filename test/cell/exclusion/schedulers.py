@@ -17,10 +17,11 @@ from lib.cell import TOP
 PAGE = "docs/scheduled-jobs.md"
 PERIOD_S = 2
 # The library has to be preloaded directly, because faketime(1) does not forward signals.
-SKEWED = ('env DONT_FAKE_MONOTONIC=1 FAKETIME="+$SKEW" '
+SKEWED = ('env FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME="+$SKEW" '
           'LD_PRELOAD="$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)" ')
 RUN = f"""
-import os, time
+import os, threading, time, uuid
+time.sleep = lambda s: threading.Event().wait(s)  # With libfaketime, the original fails.
 def work():
     os.write(1, f"run {{round(time.time() / {PERIOD_S})}} {{os.environ['SKEW']}}\\n".encode())
 """
@@ -119,7 +120,7 @@ def ticking():
          "schedule(ctx context.Context, client *chubby.Client"),
         ("report, ctx, lock", f'oncePerTick(client, "report", {PERIOD_S}*time.Second, run)'),
         (r"host, _ :=.*\n.*", "log.Print(schedule(ctx, client))"),
-    ) + example(PAGE, "Claim each tick", "go").replace("time.Now", "skewed{}.Now")
+    ) + example(PAGE, "Claim each tick", "go").replace("time.Now", "(skewed{}).Now")
     settings = RUN + edit(example(PAGE, "APScheduler under gunicorn", "python"),
                           (r"print\(.*", "work()"), ('minute="."', f'second="*/{PERIOD_S}"'))
     claims = settings + example(PAGE, "Claim each tick", "python") + f"""
