@@ -22,8 +22,9 @@ SKEWED = ('env FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME="+$SKEW" '
 RUN = f"""
 import os, threading, time, uuid
 time.sleep = lambda s: threading.Event().wait(s)  # With libfaketime, the original fails.
-def work():
-    os.write(1, f"run {{round(time.time() / {PERIOD_S})}} {{os.environ['SKEW']}}\\n".encode())
+def work(tick=None):
+    tick = round((tick or time.time()) / {PERIOD_S})
+    os.write(1, f"run {{tick}} {{os.environ['SKEW']}}\\n".encode())
 """
 # Go ignores libfaketime, so the scheduler and the recipe get this clock.
 GO_CLOCK = f"""
@@ -33,9 +34,8 @@ var skew, _ = time.ParseDuration(os.Getenv("SKEW") + "s")
 
 func (skewed) Now() time.Time {{ return time.Now().Add(skew) }}
 
-func run() {{
-    fmt.Println("run", skewed{{}}.Now().Round({PERIOD_S}*time.Second).Unix()/{PERIOD_S},
-        os.Getenv("SKEW"))
+func run(tick time.Time) {{
+    fmt.Println("run", tick.Round({PERIOD_S}*time.Second).Unix()/{PERIOD_S}, os.Getenv("SKEW"))
 }}
 """
 GO_REPORT = r'fmt.Println\("reporting.*'
@@ -110,7 +110,8 @@ def celery_holder():
 def ticking():
     """Returns the command of each program."""
     cron = f'gocron.CronJob("*/{PERIOD_S} * * * * *", true)'
-    elected = edit(example(PAGE, "gocron", "go"), (GO_REPORT, "run()"), (GO_CRON, cron),
+    elected = edit(example(PAGE, "gocron", "go"), (GO_CRON, cron),
+                   (GO_REPORT, "run(skewed{}.Now())"),
                    (r'gocron/v2"', 'gocron/v2"\n"github.com/jonboulle/clockwork"'),
                    (r"NewScheduler\(", "NewScheduler(gocron.WithClock("
                     "skewed{clockwork.NewRealClock()})")) + GO_CLOCK
@@ -118,12 +119,14 @@ def ticking():
         elected, ('"fmt"', '"errors"\n"fmt"'),
         (r"schedule\(ctx context.Context, lock \*chubby.Lock",
          "schedule(ctx context.Context, client *chubby.Client"),
-        ("report, ctx, lock", f'oncePerTick(client, "report", {PERIOD_S}*time.Second, run)'),
+        ("report, ctx, lock", f'oncePerTick(client, "report", {PERIOD_S}*time.Second, nil)'),
         (r"host, _ :=.*\n.*", "log.Print(schedule(ctx, client))"),
-    ) + example(PAGE, "Claim each tick", "go").replace("time.Now", "(skewed{}).Now")
+    ) + edit(example(PAGE, "Claim each tick", "go").replace("time.Now", "(skewed{}).Now"),
+             (r"job\(\)", "run(tick)"))
     settings = RUN + edit(example(PAGE, "APScheduler under gunicorn", "python"),
                           (r"print\(.*", "work()"), ('minute="."', f'second="*/{PERIOD_S}"'))
-    claims = settings + example(PAGE, "Claim each tick", "python") + f"""
+    claims = settings + edit(example(PAGE, "Claim each tick", "python"),
+                             (r"job\(\)", "job(tick)")) + f"""
 def post_worker_init(worker):
     scheduler = BackgroundScheduler(timezone="UTC")
     scheduler.add_job(once_per_tick, "cron", second="*/{PERIOD_S}",

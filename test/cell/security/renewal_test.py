@@ -31,8 +31,9 @@ versions = itertools.count()
 cases.side_by_side(4)
 
 
-def issue(name, by, extensions, begins_s, ends_s):
-    key, now = ec.generate_private_key(ec.SECP256R1()), datetime.datetime.now(datetime.timezone.utc)
+def issue(name, by, extensions, begins_s, ends_s, key=None):
+    key = key or ec.generate_private_key(ec.SECP256R1())
+    now = datetime.datetime.now(datetime.timezone.utc)
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
     signer = by.key if by else key
     builder = (x509.CertificateBuilder().subject_name(subject).public_key(key.public_key())
@@ -46,8 +47,8 @@ def issue(name, by, extensions, begins_s, ends_s):
     return Pair(builder.sign(signer, hashes.SHA256()), key)
 
 
-def authority(name, by=None, ends_s=3650 * DAY_S):
-    return issue(name, by, [x509.BasicConstraints(True, None)], -365 * DAY_S, ends_s)
+def authority(name, by=None, ends_s=3650 * DAY_S, key=None):
+    return issue(name, by, [x509.BasicConstraints(True, None)], -365 * DAY_S, ends_s, key)
 
 
 def leaf(who, by, host="127.0.0.1", usages=BOTH_USAGES, begins_s=-5, ends_s=90 * DAY_S):
@@ -202,6 +203,26 @@ def peer_port():
 def client_and_web_port():
     """the same mistakes at the other two ports are reported, but do not block a restart"""
     assert_reports_mistakes("client-port")
+
+
+@case
+def whole_chain():
+    """a short-lived leaf does not hide its expiring CA, and a CA's predecessor is ignored"""
+    with Cell(1, ends_s=DAY_S) as c:
+        root = c.roots["peer-port"]
+        brief = authority("brief issuer", root, 2 * DAY_S)
+        c.renew(1, "peer-port", [leaf("replica/1", brief, ends_s=DAY_S), brief])
+        c.wait_complaint("expires", 'brief issuer" in tls.crt')
+        expired = authority("root of peer-port", None, -30 * DAY_S, root.key)
+        c.renew(1, "peer-port", trusted=[expired, root])
+        c.wait_content()
+    # The tool cannot ask a replica whose client port lacks the intermediate CA too.
+    with Cell() as c:
+        i = c.wait_master() % 3 + 1
+        for port in PORTS:
+            c.renew(i, port, [leaf(f"replica/{i}", c.issuers[port])])
+        c.wait_complaint("this process rejects it", "other replicas will refuse")
+        assert c.can_stop(i).returncode == 75
 
 
 @case

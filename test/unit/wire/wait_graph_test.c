@@ -73,7 +73,8 @@ static void scene_draw(struct scene *s, struct rng *r)
 	}
 }
 
-static void waits_note(struct scene *s, const struct wire_lock_party *parties, uint32_t at)
+static void waits_note(struct scene *s, const struct wire_lock_party *parties, uint32_t at,
+		       bool has_holder)
 {
 	const struct wire_lock_party *p = &parties[at];
 
@@ -83,7 +84,7 @@ static void waits_note(struct scene *s, const struct wire_lock_party *parties, u
 		if (!parties[i].probe && parties[i].session.n == p->session.n)
 			return;
 	}
-	for (uint32_t i = 0; i < at && !p->probe; i++) {
+	for (uint32_t i = 0; i < at && !p->probe && has_holder; i++) {
 		if (!parties[i].probe &&
 		    (p->mode == WIRE_LOCK_EXCLUSIVE || parties[i].mode == WIRE_LOCK_EXCLUSIVE))
 			s->waits[p->session.n][parties[i].session.n] = true;
@@ -95,7 +96,8 @@ static void scene_solve(struct scene *s)
 {
 	for (int l = 0; l < LOCKS; l++) {
 		for (uint32_t i = 0; i < s->locks[l].shown_waiter_count; i++)
-			waits_note(s, s->parties[l], s->locks[l].holder_count + i);
+			waits_note(s, s->parties[l], s->locks[l].holder_count + i,
+				   s->locks[l].holder_count > 0);
 	}
 	for (int a = 1; a <= SESSIONS; a++) {
 		for (int b = 1; b <= SESSIONS; b++)
