@@ -3,8 +3,8 @@
  * renewal, so without this check the cell would look healthy until the next network outage.
  *
  * Peers are assumed to trust the CAs in this replica's own ca.crt. Clients may trust others, such
- * as public ones. A missing chain therefore counts for them only if an earlier certificate of the
- * same issuer had one.
+ * as public ones. A missing chain therefore counts for them only if an earlier certificate had one,
+ * and not after a move to another issuer whose intermediate CA is in tls.crt.
  */
 #include "tls/ports.h"
 
@@ -217,7 +217,7 @@ void tls_ports_assess(struct tls_ports *p, const char *const unusable[2], bool h
 	struct credentials *c[2];
 	struct port_health known;
 	unsigned long issuer = 0;
-	bool is_trusted = false;
+	bool is_trusted = false, needs_chain;
 
 	both_take(p, c);
 	if (c[TLS_CLIENTS] != NULL) {
@@ -231,11 +231,14 @@ void tls_ports_assess(struct tls_ports *p, const char *const unusable[2], bool h
 	for (int port = 0; port < 2; port++)
 		known.addresses[port] = copy_of(h->addresses[port]);
 	pthread_mutex_unlock(&h->lock);
+	needs_chain = known.trusted_issuer != 0 && c[TLS_CLIENTS] != NULL &&
+		      (issuer == known.trusted_issuer ||
+		       sk_X509_num(c[TLS_CLIENTS]->own_chain) == 1);
 	for (int port = 0; port < 2; port++) {
 		char *notice = port == TLS_PEERS
 				       ? peers_notice(c[port], known.self, known.addresses[port])
 				       : clients_notice(c[port], known.addresses[port],
-							issuer == known.trusted_issuer);
+							needs_chain);
 		const bool logs = notice != NULL; /* reload.c has logged unusable files */
 
 		if (notice == NULL && unusable[port] != NULL)

@@ -91,11 +91,14 @@ void chain_find_expiry(struct credentials *c)
 		verified = chain_at(c->store, c->own, c->own_chain, TLS_ANY_TIME);
 	chain = verified != NULL ? verified : c->own_chain;
 	stages_add(c, c->own, true);
-	for (int i = 1; i < sk_X509_num(chain); i++)
-		stages_add(c,
-			   renewed(renewed(sk_X509_value(chain, i), c->own_chain),
-				   c->authority_stack),
-			   false);
+	for (int i = 1; i < sk_X509_num(chain); i++) {
+		const X509 *one = sk_X509_value(chain, i);
+
+		/* Only ca.crt can renew a CA that is trusted there. */
+		if (!contains(c->authority_stack, one))
+			one = renewed(one, c->own_chain);
+		stages_add(c, renewed(one, c->authority_stack), false);
+	}
 	c->expires_unix_s = c->stages[CREDENTIALS_EXPIRED].expires_unix_s;
 	sk_X509_pop_free(verified, X509_free);
 	ERR_clear_error();
