@@ -146,9 +146,12 @@ enum chubby_code chubby_hold_write(struct chubby_hold *h, const char *path, cons
 				     .path = path,
 				     .data = data,
 				     .size_bytes = size_bytes};
-	enum chubby_code code = hold_client_check(h != NULL ? h->client : NULL, ret_error);
+	enum chubby_code code;
 	int cancel_state;
 
+	if (h == NULL)
+		return hold_client_check(NULL, ret_error);
+	code = hold_client_check(h->client, ret_error);
 	if (code == CHUBBY_OK)
 		code = path_argument_check("write", path, ret_error);
 	if (code != CHUBBY_OK)

@@ -190,7 +190,7 @@ enum chubby_code chubby_follower_next(struct chubby_follower *f, int64_t wait_ms
 	if (ret_value == NULL)
 		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT, "ret_value is NULL");
 	*ret_value = (struct chubby_contents){0};
-	if (code != CHUBBY_OK)
+	if (f == NULL || code != CHUBBY_OK)
 		return code;
 	cancel_state = hold_client_enter(f->client);
 	while (!f->has_news && !is_cancelled(f) &&

@@ -267,7 +267,7 @@ def retained_failures():
     if not release.LISTED or release.LISTED.format != 9:
         raise cases.Skipped("this is about the step from format 9")
     with old_cell(3, lease_ms=cells.LEASE_MS) as c:
-        c.chubby("history-limits", "--holds", "8")
+        c.chubby("history-limits", "--yes", "--holds", "8")
         fail("/ls/local/mixed")
         fail("/ls/local/kept")
         install(c, NEW, 1, 2)
