@@ -275,7 +275,10 @@ def assert_renews_quietly(life_s, rounds):
             assert not (complaints := c.complaints()), complaints
             c.renew_all()
         assert_never_alerted(c, p)
-        assert p.value("min(min_over_time(up[1h]))") == 1 and holder.poll() is None
+        assert holder.poll() is None
+        assert p.value("max(chubby_web_certificates_rejected_total)") == 0
+        # A scrape has one second, including its handshake.
+        cases.assert_timely(p.value("min(min_over_time(up[1h]))") == 1, "a scrape has failed")
 
 
 @case
