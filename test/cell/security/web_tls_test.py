@@ -30,14 +30,14 @@ class Cell(cells.Cell):
         super().__init__(replicas, ["--tls-web", "yes"], tls=True, by_hand=True, **more)
 
     def connect(self, who, replica=1):
-        """Returns a connection that does not reconnect. `who` is None for no certificate."""
+        """Returns a connection that reconnects only after a response that announces its end. `who`
+        is None for no certificate."""
         context = ssl.create_default_context(cafile=self.tls_of("administrator/ca.crt"))
         if who:
             context.load_cert_chain(self.tls_of(f"{who}/tls.crt"), self.tls_of(f"{who}/tls.key"))
         connection = http.client.HTTPSConnection(self.loopback(200 + replica), context=context,
                                                  timeout=cases.HANG_S)
         connection.connect()
-        connection.auto_open = 0
         return connection
 
     def ask(self, who, path, replica=1):
@@ -158,8 +158,10 @@ def open_connections():
         operator, team, foreign = map(c.connect, ("operator", "team", "foreign"))
         assert [get(x, "/metrics")[0] for x in (operator, team, foreign)] == [200, 403, 403]
         c.set_viewer("team")
+        kept = operator.sock, team.sock
         wait_status(operator, 403)
         wait_status(team, 200)
+        assert kept == (operator.sock, team.sock)
         c.set_viewer("operator")
         wait_status(operator, 200)
 
@@ -175,7 +177,7 @@ def open_connections():
         before = operator.sock.getpeercert()
         c.pki("renew", c.tls_of(1), "--pki", c.tls_of("authority"))
         wait_for("the new certificate", lambda: c.connect(None).sock.getpeercert() != before)
-        assert get(operator, "/metrics")[0] == 200
+        assert get(operator, "/metrics")[0] == 200 and operator.sock is kept[0]
         Path(c.tls_of("1/client-port/ca.crt")).write_bytes(
             Path(c.tls_of("foreign/ca.crt")).read_bytes())
         wait_status(operator, 403)
