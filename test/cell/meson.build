@@ -165,7 +165,7 @@ cell_tests = [
   ['fence_eviction',   'cell',    400, ''],
   ['fence_locks',      'cell',    120, ''],
   ['fence_names',      'nightly', 600, ''],
-  ['fence_pauses',     'builds',  1800, ''],
+  ['fence_pauses',     'builds nightly', 1800, ''],
   ['fence_recipes',    'nightly', 1200, ''],
   ['fence_urls',       'cell',    120, ''],
   ['fence_write',      'cell',    180, ''],

@@ -103,6 +103,8 @@ test('conformance-reconnection', python, args: cell_run + files('reconnection_te
   suite: ['cell', 'alone'], is_parallel: false, timeout: 1800, env: cell_env,
   depends: [chubbyd_exe, chubby_exe, fleet_holder, fleet_crowd])
 
-# This test of inspection uses the drivers as the standbys of an election.
-test('busy_cell', python, args: [cell_run, 'busy_cell'], suite: 'cell', timeout: 900, priority: 220,
-  env: cell_env, depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
+# This test of inspection uses the drivers as the standbys of an election. Its traffic needs most of
+# a core, so it runs alone.
+test('busy_cell', python, args: [cell_run, 'busy_cell'], suite: ['cell', 'nightly', 'alone'],
+  timeout: 900, env: cell_env,
+  depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
