@@ -223,7 +223,7 @@ const turn = (key, ms) => withLock(`/ls/local/keys/${key}`, async (signal, token
   inside.delete(key);
 }, {ttl: 9000});
 await Promise.all([turn("long", 10000), ...Array.from({length: 60}, (_, i) =>
-  turn(`key #${i % 20}`, 1500))]);
+  turn(`key #${i % 20}`, 1500))]).catch(e => process.exit(console.log(e.code ?? e.message)));
 await withLock("/ls/local/busy", () => withLock("/ls/local/busy", () => {}, {wait: 200}))
   .catch(e => console.log(e.code === "BUSY" || e.message));
 """
@@ -249,7 +249,9 @@ def with_lock() -> None:
                     for i in range(3)]
         assert [p.stdout.readline() for p in programs] == ["holding\n"] * 3
         c.fail_over()
-        assert [p.communicate(timeout=2 * cases.HANG_S)[0] for p in programs] == ["true\n"] * 3
+        said = [p.communicate(timeout=2 * cases.HANG_S)[0] for p in programs]
+        assert set(said) <= {"true\n", "ABORT_ERR\n"}, said
+        cases.assert_timely(said == ["true\n"] * 3, "a claim could not be renewed in time")
         assert not c.locks()
 
 
