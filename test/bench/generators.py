@@ -1,17 +1,21 @@
 """Builds and controls the load generators of test/bench/compare.
 
-They are go/load, java/Load.java and driver_semaphore.c. All read the same commands from standard
-input, and answer each line with a line of numbers. Times are in nanoseconds.
+They are go/load, java/Load.java, driver_semaphore.c and floor/load.c. All read the same commands
+from standard input, and answer each line with a line of numbers. Times are in nanoseconds.
 
   connect SERVER N    Closes all clients, opens N new ones, and writes one key with each.
                       HTTP clients do not write, and support only the lock workloads.
                       C clients do not write, and support only the semaphore workloads.
+                      The floor's clients do not write, and support only the work `lock`.
   WORK WORKERS CONNECTIONS DURATION
                       The workers repeat an operation on the first CONNECTIONS clients. Answers with
                       the number of operations and the time until the last one ended, then their
                       median latency, and the 99th percentile. A failed operation ends the program.
                       The works `semaphore` and `semaphore-check` fail if more than four workers
                       are inside. The second one holds each slot for 100 ms.
+  hold SERVER N       Opens N further clients, and acquires a lock with each. Only chubby's Go
+                      client supports this.
+  release             Ends `hold` by closing its clients. Fails if one of them has lost its lock.
   outage              Opens a client for all servers, answers, and starts a write every 10 ms.
   signalled           Ends `outage` as soon as a write that started after this line has succeeded.
                       Answers with the longest interval between two successful writes.
@@ -22,12 +26,14 @@ import importlib
 import os
 import re
 import select
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ANSWER_WITHIN_S = 120
+GO_CLIENT = "chubby.invalid/chubby.git/libchubby/go"
 
 
 class Failed(Exception):
@@ -40,6 +46,19 @@ def build_go(build: str) -> str:
     subprocess.run(["go", "build", "-buildvcs=false", "-o", output, "./..."], cwd=HERE / "go",
                    check=True)
     return output
+
+
+def build_go_with(client: Path, build: str) -> str:
+    """Returns the program `load`, built with another Go client and otherwise the same modules."""
+    output = Path(build, "test/bench/go-baseline")
+    output.mkdir(parents=True, exist_ok=True)
+    for name in "go.mod", "go.sum":
+        shutil.copy(HERE / "go" / name, output)
+    modules = f"-modfile={output}/go.mod"
+    for words in (["mod", "edit", modules, f"-replace={GO_CLIENT}={client}"],
+                  ["build", modules, "-buildvcs=false", "-o", f"{output}/load", "./load"]):
+        subprocess.run(["go", *words], cwd=HERE / "go", check=True)
+    return f"{output}/load"
 
 
 def build_java(build: str) -> tuple[str, str]:

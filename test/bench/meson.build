@@ -14,6 +14,10 @@ bench_sources = files('driver.c', 'driver_gaps.c', 'driver_hold.c', 'driver_idle
 bench_driver = executable('driver', bench_sources, include_directories: lib_inc,
   dependencies: [chubby_dep, jansson_dep, threads_dep])
 
+# The baseline of compare: a minimal replicated log.
+bench_floor = [executable('floor_replica', 'floor/replica.c', dependencies: sqlite_dep),
+  executable('floor_load', 'floor/load.c')]
+
 # Not a measurement but a guard: what an operation costs, in numbers that no load can change.
 bench_costs = executable('costs', 'costs.c', include_directories: [lib_inc, daemon_inc],
   dependencies: [master_dep, codec_dep],

@@ -4,7 +4,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 from statistics import median
-from typing import Iterator, NamedTuple
+from typing import Callable, Iterator, NamedTuple
 from xml.sax.saxutils import escape
 
 from table import two_digits
@@ -12,10 +12,11 @@ from table import two_digits
 
 class System(NamedTuple):
     label: str
-    group: str  # names its table: the client's language, "TLS", "HTTP" or "Semaphore"
+    group: str  # names its table: the client's language, "TLS", "HTTP", "Semaphore" or "Builds"
     warm_s: float
     colour: str
     is_baseline: bool = False
+    is_reference: bool = False  # runs only the work "lock", and is shown in separate tables
 
 
 class Row(NamedTuple):
@@ -28,12 +29,15 @@ class Row(NamedTuple):
 
 
 OTHER_BUILD = "other-build"  # the gateway and replicas of --against
+BUILDS = "this-build", "baseline"  # the systems of --baseline
 # Only ZooKeeper has JVMs as servers, so it needs the longest warm-up.
 SYSTEMS = {
-    "chubby": System("chubby", "Go", 3, "#1b6ca8"),
-    "etcd": System("etcd", "Go", 3, "#d9822b", True),
     "chubby-tls": System("chubby", "TLS", 3, "#1b6ca8"),
     "etcd-tls": System("etcd", "TLS", 3, "#d9822b", True),
+    "chubby-debian": System("Debian's gRPC", "TLS", 3, "#7fb2d9", True, True),
+    "floor": System("floor", "TLS", 1, "#888888", True, True),
+    "chubby": System("chubby", "Go", 3, "#1b6ca8"),
+    "etcd": System("etcd", "Go", 3, "#d9822b", True),
     "chubby-http": System("chubby", "HTTP", 3, "#1b6ca8"),
     "etcd-http": System("etcd", "HTTP", 3, "#d9822b", True),
     "chubby-java": System("chubby", "Java", 30, "#1b6ca8"),
@@ -42,12 +46,16 @@ SYSTEMS = {
     OTHER_BUILD: System("other build", "Java", 20, "#888888", True),
     "chubby-semaphore": System("chubby", "Semaphore", 3, "#1b6ca8"),
     "zookeeper-semaphore": System("ZooKeeper", "Semaphore", 110, "#7a9a3a", True),
+    BUILDS[0]: System("this build", "Builds", 6, "#1b6ca8"),
+    BUILDS[1]: System("baseline", "Builds", 6, "#888888", True),
 }
 ZOOKEEPER_GROUPS = "Java", "Semaphore"
 # By group: the labels of the systems that lack the feature which the group measures.
 NOT_APPLICABLE = {"Semaphore": ["etcd"]}
 SEMAPHORE = Row("semaphore", ("Semaphore with 4 slots for 16 workers",), "cycles/s", "semaphore",
                 16, 16)
+IDLE = Row("idle", ("Master's CPU time for each of 500 idle holders",), "µs per second",
+           connections=500)
 ROWS = [
     Row("latency", ("Lock cycle, one worker, median", "Lock cycle, one worker, 99th percentile"),
         "ms", "lock", 1, 1),
@@ -60,6 +68,7 @@ ROWS = [
     Row("stale-reads", ("Reads, stale data allowed",), "ops/s", "stale-read", 64, 64),
     Row("contended", ("One lock for 8 workers",), "cycles/s", "contend", 8, 8),
     SEMAPHORE,
+    IDLE,
     Row("failover", ("Write outage, leader killed",), "ms"),
     Row("shutdown", ("Write outage, leader shut down",), "ms"),
     Row("memory", ("Memory of all servers at startup",), "MB"),
@@ -67,7 +76,8 @@ ROWS = [
 # By row and system: the values of each round.
 Samples = dict[Row, dict[str, list[list[float]]]]
 # By name and connections.
-TLS_ROWS = ("latency", 1), ("locks", 1), ("locks", 64), ("writes", 64), ("reads", 64)
+TLS_ROWS = (("latency", 1), ("locks", 1), ("locks", 64), ("writes", 64), ("reads", 64),
+            ("failover", 0), ("shutdown", 0), ("memory", 0))
 PLOTTED_GROUPS = "Go", "Java"
 PLOTTED_ROWS = "locks", "new-names", "contended"
 COLUMN_WIDTH, LABEL_WIDTH, BAR_WIDTH, LINE_HEIGHT = 380, 76, 220, 18
@@ -90,17 +100,25 @@ def rows_of(group: str) -> list[Row]:
         return [SEMAPHORE]
     if group == "TLS":
         return [row for row in ROWS if (row.name, row.connections) in TLS_ROWS]
+    if group == "Builds":
+        return [row for row in ROWS if row != SEMAPHORE]
     # The HTTP API only locks, and an HTTP/1.1 connection carries one request at a time.
-    return [row for row in ROWS if row != SEMAPHORE and (group != "HTTP" or (
+    return [row for row in ROWS if row not in (SEMAPHORE, IDLE) and (group != "HTTP" or (
         row.work in ("lock", "new-name", "contend") and row.workers == row.connections))]
 
 
-def ratio(row: Row, ours: list[float], theirs: list[float]) -> str:
+def rows_for(name: str) -> list[Row]:
+    """The rows that are measured on one system."""
+    system = SYSTEMS[name]
+    return [row for row in rows_of(system.group) if row.work == "lock" or not system.is_reference]
+
+
+def ratio(row: Row, ours: list[float], theirs: list[float], show: Callable[[float], str]) -> str:
     """The ratio of the medians, and the range of per-round ratios. Above 1, ours is better."""
     above, below = (ours, theirs) if row.unit.endswith("/s") else (theirs, ours)
     overall, *each = (a / b for a, b in [(median(above), median(below)), *zip(above, below)])
-    spread = f" ({two_digits(min(each))}–{two_digits(max(each))})" if len(each) > 1 else ""
-    return two_digits(overall) + spread
+    spread = f" ({show(min(each))}–{show(max(each))})" if len(each) > 1 else ""
+    return show(overall) + spread
 
 
 def cpu_row(row: Row) -> Row:
@@ -109,12 +127,14 @@ def cpu_row(row: Row) -> Row:
 
 
 def table(result: Comparison, subject: str, rows: list[Row]) -> str:
+    # Two builds may differ by only a few per cent.
+    show = "{:.2f}".format if result.group == "Builds" else two_digits
     baselines = [name for name in result.systems if SYSTEMS[name].is_baseline]
     pairs = [(ours, theirs) for theirs in baselines
              for ours in result.systems if ours not in baselines]
     lacking = NOT_APPLICABLE.get(result.group, [])
     head = [subject, "Connections", *(SYSTEMS[name].label for name in result.systems), *lacking,
-            *("Ratio" + f", {SYSTEMS[ours].label}" * (len(pairs) > 1) +
+            *("Ratio" + f", {SYSTEMS[ours].label}" * (len(pairs) > len(baselines)) +
               f" to {SYSTEMS[theirs].label}" * (len(baselines) > 1) for ours, theirs in pairs)]
     lines = [head, ["---", *["---:"] * (len(head) - 1)]]
     for row in rows:
@@ -123,15 +143,27 @@ def table(result: Comparison, subject: str, rows: list[Row]) -> str:
             lines.append([f"{title} ({row.unit})", str(row.connections or "–"),
                           *(two_digits(median(values[name])) for name in result.systems),
                           *["n/a"] * len(lacking),
-                          *(ratio(row, values[ours], values[theirs]) for ours, theirs in pairs)])
+                          *(ratio(row, values[ours], values[theirs], show)
+                            for ours, theirs in pairs)])
     return "".join(f"| {' | '.join(line)} |\n" for line in lines)
 
 
-def markdown(result: Comparison) -> str:
-    rows = [row for row in ROWS if row in result.samples]
-    parts = [table(result, "Workload", rows)]
+def tables(result: Comparison, systems: list[str]) -> Iterator[str]:
+    """The results and the CPU time of these systems, in the rows that all of them have."""
+    result = result._replace(systems=systems)
+    rows = [row for row in ROWS if set(systems) <= set(result.samples.get(row, ()))]
+    yield table(result, "Workload", rows)
     if loads := [cpu_row(row) for row in rows if row.work]:
-        parts.append(table(result, "Server CPU time per operation", loads))
+        yield table(result, "Server CPU time per operation", loads)
+
+
+def markdown(result: Comparison) -> str:
+    references = [name for name in result.systems if SYSTEMS[name].is_reference]
+    others = [name for name in result.systems if name not in references]
+    parts = list(tables(result, others)) if others else []
+    if references:
+        ours = [name for name in others if not SYSTEMS[name].is_baseline]
+        parts += tables(result, ours + references)
     return "\n".join([*parts, f"{result.caption}\n"])
 
 
@@ -186,7 +218,7 @@ def between_marks(group: str) -> re.Pattern[str]:
 
 def has_marks(page: Path) -> bool:
     return page.is_file() and all(between_marks(system.group).search(page.read_text("utf-8"))
-                                  for system in SYSTEMS.values())
+                                  for name, system in SYSTEMS.items() if name not in BUILDS)
 
 
 def publish(page: Path, result: Comparison) -> None:

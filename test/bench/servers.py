@@ -388,6 +388,26 @@ class ZooKeeper(System):
         return self.answer(i).get("Mode") in ("leader", "follower", "standalone")
 
 
+class Floor(System):
+    """The minimal replicated log in floor/. Member 0 is always the master."""
+    name, label = "floor", "floor"
+
+    def prepare(self) -> None:
+        self.ports = free_ports(self.replicas)
+        self.servers = f"127.0.0.1:{self.ports[0]}"
+
+    def command(self, i: int) -> tuple[list[str], dict[str, str]]:
+        ports = self.ports if i == 0 else [self.ports[i]]
+        return [f"{self.build}/test/bench/floor_replica", f"{i}.db", *map(str, ports)], {}
+
+    def leader(self) -> int | None:
+        with socket.socket() as s:
+            return 0 if s.connect_ex(("127.0.0.1", self.ports[0])) == 0 else None
+
+    def is_member_well(self, i: int) -> bool:
+        return self.processes[i].poll() is None
+
+
 class Certificates:
     """Authorities and certificates of a system on 127.0.0.1, made with `chubby pki`."""
 

@@ -5,7 +5,7 @@ cell_env = {'CHUBBY_BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE
 default_mode = {'CHUBBY_TEST_NIGHTLY': '0', 'CHUBBY_TEST_RELEASE': '0'}
 
 cell_programs = {'bench_costs': bench_costs, 'bench_driver': bench_driver, 'bench_fill': bench_fill,
-  'bench_session_costs': bench_session_costs,
+  'bench_floor': bench_floor, 'bench_session_costs': bench_session_costs,
   'examples': example_programs + [fenced_write, fenced_show, paused_writer]}
 cell_waiter = ['programs/waiter.c', 'programs/want.c']
 foreach name, sources : {
@@ -145,7 +145,7 @@ cell_tests = [
   ['reap_tool',        'cell',    300, 'holder'],
   ['cli',              'nightly', 240, ''],
   ['clock',            'cell',    180, 'clock_shim worker'],
-  ['compare',          'cell',    180, 'bench_driver'],
+  ['compare',          'cell',    180, 'bench_driver bench_floor'],
   ['completion',       'cell',    120, ''],
   ['config',           'cell',    120, 'examples'],
   ['copies',           'cell',    300, 'clock_shim worker'],

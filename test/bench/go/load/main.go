@@ -218,6 +218,10 @@ func main() {
 				clients[i] = prepare(server, i)
 			}
 			fmt.Println(connections)
+		case "hold":
+			must(fmt.Scan(&server, &connections))
+			hold(server, connections)
+			fmt.Println(0)
 		case "outage":
 			outage()
 		default:
