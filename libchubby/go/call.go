@@ -58,8 +58,69 @@ func (s *session) header() *pb.Header {
 
 // call sends the request that build makes until a master has answered it.
 func (s *session) call(ctx context.Context, how manner,
-	build func(*pb.Header) *pb.ClientEnvelope) (a answer, err error) {
-	if ctx.Err() != nil && ctx != s.ctx {
+	build func(*pb.Header) *pb.ClientEnvelope) (answer, error) {
+	return s.resume(ctx, how, build, nil)
+}
+
+// A begun change has been sent once. It has its number, and an item in inFlight.
+type begun struct {
+	link   *link
+	number uint64
+	answer chan *pb.ServerEnvelope
+}
+
+// tryChange makes the first attempt of a change, if that needs no wait, and awaits the answer until
+// ctx or the lease ends. If the attempt has not succeeded, the caller must pass first to resume. A
+// call that has to be finished thus needs its own goroutine only if something goes wrong.
+func (s *session) tryChange(ctx context.Context,
+	build func(*pb.Header) *pb.ClientEnvelope) (first *begun, succeeded bool) {
+	select {
+	case s.inFlight <- struct{}{}:
+	default:
+		return nil, false
+	}
+	first = new(begun)
+	k, header, err := s.turn(noWait, change, &first.number)
+	if err != nil {
+		<-s.inFlight
+		return nil, false
+	}
+	s.urgent.Add(1)
+	defer s.urgent.Add(-1)
+	signal(s.called)
+	leaseOver := time.NewTimer(s.leaseLeft())
+	defer leaseOver.Stop()
+	first.link, first.answer = k, k.enqueue(outgoing{build(header), nil})
+	select {
+	case reply := <-first.answer:
+		if reply.Error == nil {
+			s.retire(first.number)
+			<-s.inFlight
+			return nil, true
+		}
+		first.answer <- reply
+	case <-k.ctx.Done():
+	case <-ctx.Done():
+	case <-leaseOver.C:
+	}
+	return first, false
+}
+
+// noWait is a context that has ended.
+var noWait = func() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}()
+
+// resume is call for a request whose first attempt may have been made by tryChange.
+func (s *session) resume(ctx context.Context, how manner,
+	build func(*pb.Header) *pb.ClientEnvelope, first *begun) (a answer, err error) {
+	var number uint64
+	if first != nil {
+		ctx, number = s.ctx, first.number
+		defer func() { <-s.inFlight }()
+	} else if ctx.Err() != nil && ctx != s.ctx {
 		return a, ended(ctx)
 	}
 	if how&calm == 0 {
@@ -67,7 +128,7 @@ func (s *session) call(ctx context.Context, how manner,
 		defer s.urgent.Add(-1)
 		signal(s.called)
 	}
-	if how&held == 0 {
+	if how&held == 0 && first == nil {
 		select {
 		case s.inFlight <- struct{}{}: // All others return when the session ends.
 			defer func() { <-s.inFlight }()
@@ -75,7 +136,6 @@ func (s *session) call(ctx context.Context, how manner,
 			return a, ended(ctx)
 		}
 	}
-	var number uint64
 	defer func() {
 		if number != 0 {
 			s.retire(number)
@@ -86,20 +146,25 @@ func (s *session) call(ctx context.Context, how manner,
 	}()
 	var limitedSince time.Time // zero: no limit has refused the last attempt
 	for {
-		var header *pb.Header
-		if a.link, header, err = s.turn(ctx, how, &number); err != nil {
-			return a, err
+		var pending chan *pb.ServerEnvelope
+		if first != nil {
+			a.link, pending, first = first.link, first.answer, nil
+		} else {
+			var header *pb.Header
+			if a.link, header, err = s.turn(ctx, how, &number); err != nil {
+				return a, err
+			}
+			if ctx != s.ctx && ctx.Err() != nil { // A new link may have reported the loss of its lock.
+				return a, ended(ctx)
+			}
+			var wanted func() bool
+			if how&finished != 0 {
+				ctx = s.ctx
+			} else if caller := ctx; how&numbered != 0 && caller.Done() != nil {
+				wanted = func() bool { return s.isLive(caller) }
+			}
+			pending = a.link.enqueue(outgoing{build(header), wanted})
 		}
-		if ctx != s.ctx && ctx.Err() != nil { // A new link may have reported the loss of its lock.
-			return a, ended(ctx)
-		}
-		var wanted func() bool
-		if how&finished != 0 {
-			ctx = s.ctx
-		} else if caller := ctx; how&numbered != 0 && caller.Done() != nil {
-			wanted = func() bool { return s.isLive(caller) }
-		}
-		pending := a.link.enqueue(outgoing{build(header), wanted})
 		reply := a.link.receive(ctx, pending)
 		if reply.GetError().GetCode() != pb.Code_RESOURCE_EXHAUSTED {
 			limitedSince = time.Time{}

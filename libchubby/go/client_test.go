@@ -27,6 +27,7 @@ import (
 
 	chubby "chubby.invalid/chubby.git/libchubby/go"
 	"chubby.invalid/chubby.git/libchubby/go/chubbytest"
+	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
 
 const path = "/ls/local/a/b/job"
@@ -159,6 +160,30 @@ func TestUnlockPassesStalledChange(t *testing.T) {
 	}
 	is(t, must(a.Lock(ctx, path)).Unlock(ctx), nil)
 	must(b.TryLock(ctx, path))
+}
+
+// Unlock returns at its deadline. The release continues, and is repeated after a refusal.
+func TestReleaseOutlastsUnlock(t *testing.T) {
+	ctx, cell, _, b := start(t)
+	short, cancel := context.WithCancel(ctx)
+	defer cancel()
+	returned := make(chan struct{})
+	r := &relay{onRequest: func(request *pb.ClientEnvelope) *pb.Error {
+		if request.GetRelease() == nil && request.GetClose() == nil || short.Err() != nil {
+			return nil
+		}
+		cancel()
+		<-returned
+		return &pb.Error{Code: pb.Code_UNAVAILABLE}
+	}}
+	a := r.client(t, cell)
+	lock := must(a.Lock(ctx, path))
+	err := lock.Unlock(short)
+	close(returned)
+	is(t, err, context.Canceled)
+	is(t, lock.Unlock(ctx), nil)
+	must(b.TryLock(ctx, path))
+	eventually(t, "nothing to be left", func() bool { return a.Remembered() == 0 })
 }
 
 func TestLoss(t *testing.T) {

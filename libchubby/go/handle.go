@@ -32,7 +32,7 @@ func (s *session) handleFor(ctx context.Context, path string, o options) (*handl
 	}
 	s.mu.Lock()
 	h := s.idle[path]
-	if o.reuse && h != nil && time.Now().Before(h.reusableUntil) {
+	if o.reuse && h != nil && h.isReusable() {
 		delete(s.idle, path)
 		s.mu.Unlock()
 		return h, nil
@@ -58,24 +58,33 @@ func (s *session) handleFor(ctx context.Context, path string, o options) (*handl
 		instance: opened.GetStat().GetInstance(), reusableUntil: until}, err
 }
 
+func (h *handle) isReusable() bool { return time.Now().Before(h.reusableUntil) }
+
+func (h *handle) releaseRequest(header *pb.Header) *pb.ClientEnvelope {
+	return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Release{
+		Release: &pb.ReleaseRequest{Header: header, Handle: h.bytes}}}
+}
+
 // releaseAndKeep releases the handle's lock, and keeps the handle for the next one. If it returns
-// false, the handle must be closed. A release that succeeds proves that the grant was not lost, so
-// no news of a loss can come that the next grant would take for its own.
-func (s *session) releaseAndKeep(path string, h *handle) bool {
-	if !time.Now().Before(h.reusableUntil) {
+// false, the handle must be closed. first is the result of tryChange, or nil.
+func (s *session) releaseAndKeep(path string, h *handle, first *begun) bool {
+	if first == nil && !h.isReusable() {
 		return false
 	}
 	// Unlike a Close, a Release needs a number, for which it may wait behind an unanswered change.
 	ctx, cancel := context.WithDeadline(s.ctx, h.reusableUntil)
 	defer cancel()
-	_, err := s.call(ctx, change, func(header *pb.Header) *pb.ClientEnvelope {
-		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Release{
-			Release: &pb.ReleaseRequest{Header: header, Handle: h.bytes}}}
-	})
+	_, err := s.resume(ctx, change, h.releaseRequest, first)
+	return err == nil && s.keep(path, h)
+}
+
+// keep makes a handle idle, or returns false if it must be closed. Its release must have succeeded.
+// That proves that the grant was not lost, so no news of a loss can come that the next grant would
+// take for its own.
+func (s *session) keep(path string, h *handle) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil || s.idle[path] != nil || len(s.idle)+len(s.locks) >= maxKept ||
-		!time.Now().Before(h.reusableUntil) {
+	if s.idle[path] != nil || len(s.idle)+len(s.locks) >= maxKept || !h.isReusable() {
 		return false
 	}
 	if s.idle[path] = h; !h.expires {

@@ -26,7 +26,10 @@ type link struct {
 
 	stopUpkeep context.CancelFunc // of the standby connections; only the session's run uses it
 
+	writing sync.Mutex // keeps the messages in the order of their requests
+
 	mu      sync.Mutex
+	idle    grpc.ClientStream // is set while the last request has had its answer, in a message of its own
 	lastID  uint64
 	queue   []outgoing
 	pending map[uint64]chan *pb.ServerEnvelope
@@ -63,12 +66,18 @@ func (k *link) send(request *pb.ClientEnvelope) <-chan *pb.ServerEnvelope {
 	return k.enqueue(outgoing{request, nil})
 }
 
-func (k *link) enqueue(request outgoing) <-chan *pb.ServerEnvelope {
+// enqueue does not wake the writer if the link is idle, but sends the request itself. The master has
+// received all earlier requests then, so gRPC's buffer is empty and takes one without blocking.
+func (k *link) enqueue(request outgoing) chan *pb.ServerEnvelope {
 	answer := make(chan *pb.ServerEnvelope, 1)
 	k.mu.Lock()
 	k.lastID++
 	request.CallId, k.pending[k.lastID] = k.lastID, answer
-	k.queue = append(k.queue, request)
+	stream := k.idle
+	isDirect := stream != nil && k.writing.TryLock()
+	if k.idle = nil; !isDirect {
+		k.queue = append(k.queue, request)
+	}
 	if request.GetClaim() != nil {
 		k.claims[k.lastID] = true
 	}
@@ -78,46 +87,59 @@ func (k *link) enqueue(request outgoing) <-chan *pb.ServerEnvelope {
 		// Calls that were given up stay open at the master. Only a new stream ends them early.
 		k.drop(fail(errNoAnswer, "too many calls were given up"))
 	}
-	signal(k.queued)
+	if isDirect {
+		k.transmit(stream, []outgoing{request})
+		k.writing.Unlock()
+	} else {
+		signal(k.queued)
+	}
 	return answer
 }
 
 // write sends all that is queued in one message, which costs the master much less than many.
 func (k *link) write(stream grpc.ClientStream) {
-	const enough = 512 << 10 // With one more request, it is still below the limit of a message.
-	for {
+	for ok := true; ok; {
 		select {
 		case <-k.queued:
 		case <-k.ctx.Done():
 			return
 		}
 		k.gather()
+		k.writing.Lock()
 		k.mu.Lock()
 		batch := k.queue
 		k.queue = nil
 		k.mu.Unlock()
-		for len(batch) > 0 {
-			message := new(pb.Lanes)
-			for size := 0; len(batch) > 0 && size < enough; batch = batch[1:] {
-				if wanted := batch[0].wanted; wanted != nil && !wanted() {
-					k.mu.Lock()
-					delete(k.pending, batch[0].CallId)
-					k.mu.Unlock()
-					continue
-				}
-				envelope, err := proto.Marshal(batch[0].ClientEnvelope)
-				if err != nil {
-					k.drop(err)
-					return
-				}
-				size += len(envelope)
-				message.Lanes = append(message.Lanes, &pb.Lane{Lane: 1, Envelope: envelope})
+		ok = k.transmit(stream, batch)
+		k.writing.Unlock()
+	}
+}
+
+// transmit returns false if the link has ended. The caller holds writing.
+func (k *link) transmit(stream grpc.ClientStream, batch []outgoing) bool {
+	const enough = 512 << 10 // With one more request, it is still below the limit of a message.
+	for len(batch) > 0 {
+		message := new(pb.Lanes)
+		for size := 0; len(batch) > 0 && size < enough; batch = batch[1:] {
+			if wanted := batch[0].wanted; wanted != nil && !wanted() {
+				k.mu.Lock()
+				delete(k.pending, batch[0].CallId)
+				k.mu.Unlock()
+				continue
 			}
-			if len(message.Lanes) > 0 && stream.SendMsg(message) != nil {
-				return // The reader gets the reason.
+			envelope, err := proto.Marshal(batch[0].ClientEnvelope)
+			if err != nil {
+				k.drop(err)
+				return false
 			}
+			size += len(envelope)
+			message.Lanes = append(message.Lanes, &pb.Lane{Lane: 1, Envelope: envelope})
+		}
+		if len(message.Lanes) > 0 && stream.SendMsg(message) != nil {
+			return false // The reader gets the reason.
 		}
 	}
+	return true
 }
 
 // gather lets the callers that one message has woken get into one message again, and so into one
@@ -155,6 +177,13 @@ func (k *link) read(stream grpc.ClientStream, s *session) error {
 			envelope := new(pb.ServerEnvelope)
 			if err := proto.Unmarshal(part.Envelope, envelope); err != nil {
 				return err
+			}
+			if len(message.Lanes) == 1 { // After several answers, several requests will follow.
+				k.mu.Lock()
+				if envelope.CallId == k.lastID && k.lastID != 0 {
+					k.idle = stream
+				}
+				k.mu.Unlock()
 			}
 			if k.deliver(envelope, s); part.End {
 				return fail(errNoAnswer, "the master has ended the stream")

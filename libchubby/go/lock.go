@@ -231,11 +231,12 @@ func (c lockContext) Err() error {
 // Unlock waits for the cell until ctx ends, but not for a lock that is lost, and no longer than the
 // lease runs. The release goes on in the background then. Further calls do no harm.
 func (l *Lock) Unlock(ctx context.Context) error {
-	released := l.release()
-	if cause := context.Cause(l.ctx); cause != ErrUnlocked {
+	if l.beginRelease(true) && l.tryRelease(ctx) {
+		return nil
+	} else if cause := context.Cause(l.ctx); cause != ErrUnlocked {
 		return about("unlock", l.path, cause)
 	}
-	return about("unlock", l.path, l.session.awaitRelease(ctx, released))
+	return about("unlock", l.path, l.session.awaitRelease(ctx, l.released))
 }
 
 // awaitRelease waits until released is closed, or ctx or the lease ends.
@@ -261,20 +262,48 @@ func (l *Lock) abandon() { l.release() }
 
 // release returns a channel that is closed when the cell has the lock back.
 func (l *Lock) release() <-chan struct{} {
+	l.beginRelease(false)
+	return l.released
+}
+
+// beginRelease ends the hold, and releases the lock in the background. If the caller can wait, and
+// one Release request should be enough, it returns true instead, and the caller must call tryRelease.
+func (l *Lock) beginRelease(canWait bool) bool {
 	s := l.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l.released != nil {
-		return l.released
+		return false
 	}
 	s.checkLease()
 	l.finish(ErrUnlocked)
 	delete(s.locks, l.handle.number)
 	l.released = make(chan struct{})
 	wasHeld := l.given && context.Cause(l.ctx) == ErrUnlocked
+	if canWait && wasHeld && l.handle.isReusable() &&
+		l.announced == nil && l.afterRelease == nil && l.cleanup == nil {
+		return true
+	}
+	l.releaseInBackground(wasHeld, nil)
+	return false
+}
+
+// tryRelease releases the lock without starting a goroutine. If it returns false, one continues.
+func (l *Lock) tryRelease(ctx context.Context) bool {
+	first, succeeded := l.session.tryChange(ctx, l.handle.releaseRequest)
+	if succeeded && l.session.keep(l.path, l.handle) {
+		close(l.released)
+		return true
+	}
+	l.releaseInBackground(!succeeded, first)
+	return false
+}
+
+func (l *Lock) releaseInBackground(isHeld bool, first *begun) {
+	s := l.session
 	if !l.cleanup.spawn(s, func() {
 		s.closeHandle(l.announced)
-		if !wasHeld || !s.releaseAndKeep(l.path, l.handle) {
+		if !isHeld || !s.releaseAndKeep(l.path, l.handle, first) {
 			s.closeHandle(l.handle.bytes)
 		}
 		if l.afterRelease != nil {
@@ -284,7 +313,6 @@ func (l *Lock) release() <-chan struct{} {
 	}) {
 		close(l.released) // Close ends the session.
 	}
-	return l.released
 }
 
 // finish ends the context, unless it has ended. The caller holds the session's mutex.
