@@ -35,8 +35,8 @@ type conn struct {
 	testedAt   atomic.Pointer[time.Time] // as a standby connection
 
 	// A search sets these before the first call.
-	connectTimeout func() time.Duration                           // After this time, the connect is repeated.
-	admit          func(ctx context.Context, isCapped bool) error // may delay or prevent the handshake
+	connectTimeout func() time.Duration            // After this time, the connect is repeated.
+	admit          func(ctx context.Context) error // may delay or prevent the handshake
 	hasLease       func() bool
 	tried          []string      // These addresses are dialled last, in this order.
 	handshakeGap   time.Duration // may delay the next address's handshake

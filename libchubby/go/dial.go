@@ -190,11 +190,12 @@ func (c *conn) connect(ctx context.Context, network, address string) (net.Conn, 
 // greet starts handshakes one after the other, since all pending connects succeed together when an
 // outage ends.
 func (d *dialer) greet(ctx context.Context, socket net.Conn) (_ net.Conn, err error) {
-	tcp, isTCP := socket.(*net.TCPConn)
-	isCapped := isTCP && capRetransmission(tcp)
+	if tcp, isTCP := socket.(*net.TCPConn); isTCP {
+		capRetransmission(tcp)
+	}
 	d.admission.Do(func() {
 		if d.admit != nil {
-			d.refusal = d.admit(ctx, isCapped)
+			d.refusal = d.admit(ctx)
 		}
 	})
 	if d.refusal != nil {

@@ -334,16 +334,16 @@ func (h *search) open(t *target, isRacer bool) *conn {
 	}
 	c.connectTimeout = func() time.Duration { return h.step(3 * time.Second) }
 	c.hasLease = func() bool { return h.leaseLeft() > 0 }
-	c.admit = func(ctx context.Context, isCapped bool) error {
+	c.admit = func(ctx context.Context) error {
 		now := time.Now()
 		headStart := recoveryTime
-		if isCalm && isCapped && now.Sub(began) > minStep { // An outage has just ended.
+		if isCalm && now.Sub(began) > minStep { // An outage has just ended.
 			headStart = 4 * time.Second
 			h.beQuiet()
 		}
 		if !h.acceptedAt.CompareAndSwap(before, &now) && yields {
 			return errYielded
-		} else if waits && isCapped {
+		} else if waits {
 			sleep(ctx, time.Until(h.bound(now, headStart, 2)))
 		}
 		return ctx.Err()
@@ -445,7 +445,12 @@ func (h *search) receive(r result) bool {
 	} else if h.isCalm() {
 		pause = max(pause, min(max(h.returnWithin, time.Second), 8*time.Second)*3/2)
 	}
-	pause = h.step(pause)
+	if f.reply != nil && h.isCalm() && !h.needsRedial(t) {
+		// The master is probably busy, so a late crowd must not ask more often.
+		pause = h.bound(h.began, pause, 4).Sub(h.began)
+	} else {
+		pause = h.step(pause)
+	}
 	t.round, t.next = t.round+1, t.since.Add(pause-rand.N(pause/2))
 	return false
 }

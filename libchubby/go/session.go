@@ -514,17 +514,20 @@ var errSilent = fail(errNoAnswer, "the connection is silent")
 // searches beside it: the master may only be slow, and then its answer comes first.
 func (s *session) expect(k *link, answer <-chan *pb.ServerEnvelope,
 	patience time.Duration) (*pb.ServerEnvelope, *conn, error) {
-	for heard := k.answers.Load(); ; {
+	for heard, isExtended, due := k.answers.Load(), false, s.bound(time.Now(), patience, 2); ; {
 		select {
 		case reply := <-answer:
 			return reply, nil, nil
 		case <-k.ctx.Done():
 			return nil, nil, context.Cause(k.ctx)
-		case <-time.After(time.Until(s.bound(time.Now(), patience, 2))):
+		case <-time.After(time.Until(due)):
 		}
-		before := heard
-		if heard = k.answers.Load(); heard == before {
+		if now := k.answers.Load(); now != heard {
+			heard, isExtended, due = now, false, s.bound(time.Now(), patience, 2)
+		} else if isExtended {
 			break
+		} else { // If this process is late itself, the answer may only be waiting to be read.
+			isExtended, due = true, s.bound(time.Now(), min(time.Since(due), patience), 4)
 		}
 	}
 	s.silent.Store(true)

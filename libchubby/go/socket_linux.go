@@ -6,23 +6,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// capRetransmission limits TCP's retransmission timeout to a second, and reports whether it could.
+// capRetransmission limits TCP's retransmission timeout to a second, if the kernel allows that.
 // Otherwise a connection that was written to in an outage stays silent for up to as long again.
-func capRetransmission(socket *net.TCPConn) (isCapped bool) {
+func capRetransmission(socket *net.TCPConn) {
 	const tcpRTOMaxMs = 44 // since Linux 6.15
 	raw, err := socket.SyscallConn()
 	if err != nil {
-		return false
+		return
 	}
 	_ = raw.Control(func(fd uintptr) {
 		set := func(option, value int) bool {
 			return unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, option, value) == nil
 		}
-		if isCapped = set(tcpRTOMaxMs, 1000); isCapped {
+		if set(tcpRTOMaxMs, 1000) {
 			set(unix.TCP_USER_TIMEOUT, 120_000) // With the cap, the kernel would give up after 14 s.
 		} else {
 			set(unix.TCP_THIN_LINEAR_TIMEOUTS, 1)
 		}
 	})
-	return isCapped
 }

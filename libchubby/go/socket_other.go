@@ -4,5 +4,5 @@ package chubby
 
 import "net"
 
-// capRetransmission reports that TCP's retransmission timeout is not limited on this system.
-func capRetransmission(*net.TCPConn) bool { return false }
+// capRetransmission does nothing, because this system cannot limit TCP's retransmission timeout.
+func capRetransmission(*net.TCPConn) {}

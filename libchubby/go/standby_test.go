@@ -176,3 +176,23 @@ func TestConnDoesNotReconnect(t *testing.T) {
 		t.Fatal("the pool has kept the connection")
 	}
 }
+
+// The master is silent because it is busy, and further questions would take its processor time.
+func TestLateCrowdDoesNotAskMoreOften(t *testing.T) {
+	t.Parallel()
+	const lease = 4 * time.Second
+	master := newStandbyReplica(t, nil)
+	follower := newStandbyReplica(t, master).serve()
+	s := inCrowd(t, follower, master)
+	connectStandby(t, s, follower)
+	follower.questions.Store(0)
+	s.leaseEnd = clock.Now() + lease
+	ctx, cancel := context.WithTimeout(t.Context(), lease)
+	defer cancel()
+	if _, err := s.find(ctx, false); err != context.DeadlineExceeded {
+		t.Fatal(err)
+	}
+	if asked := follower.questions.Load(); asked > 9 { // No pause is below an eighth of the lease.
+		t.Fatalf("the follower was asked %d times", asked)
+	}
+}
