@@ -37,9 +37,11 @@ final class Connection {
             new IntegerUnixChannelOption("TCP_RTO_MAX_MS", IPPROTO_TCP, 44);
     private static final int RETRANSMIT_MS = 1000;
     private static final int GIVE_UP_MS = 120_000;
-
-    /** Whether this system retransmits lost packets at least once a second. */
-    static volatile boolean isBackoffCapped;
+    /**
+     * A fixed window saves the ping by which gRPC would measure the connection after a message.
+     * This is the largest size to which gRPC would adjust it.
+     */
+    private static final int WINDOW_BYTES = 8 << 20;
 
     final ManagedChannel channel;
 
@@ -92,6 +94,7 @@ final class Connection {
                     .overrideAuthority(isIrregular ? ANY_AUTHORITY : address).eventLoopGroup(loop)
                     .channelFactory(() -> openSocket(isUnix), peer.getClass())
                     .withOption(ChannelOption.SO_KEEPALIVE, isUnix ? null : true)
+                    .flowControlWindow(WINDOW_BYTES)
                     .directExecutor().offloadExecutor(Runnable::run).disableRetry()
                     .disableServiceConfigLookUp().proxyDetector(server -> null).build();
         } catch (RuntimeException e) {
@@ -116,7 +119,6 @@ final class Connection {
         if (trySet(tcp, RTO_MAX, RETRANSMIT_MS)) {
             // With the cap alone, Linux would give up the connection after about 14 seconds.
             trySet(tcp, EpollChannelOption.TCP_USER_TIMEOUT, GIVE_UP_MS);
-            isBackoffCapped = true;
         } else {
             trySet(tcp, THIN_LINEAR_TIMEOUTS, 1);
         }

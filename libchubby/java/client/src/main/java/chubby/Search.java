@@ -33,8 +33,10 @@ final class Search extends Recoverable {
     private static final int ANSWER_MS = 3000;
     /** The longest time for which connections to other replicas delay a new one. */
     private static final int QUEUE_MS = 8000;
-    /** After an outage, an established connection has retransmitted its data within this time. */
+    /** The head start of a silent connection. It suffices if TCP's backoff is capped. */
     private static final int RECOVERY_MS = 1250;
+    /** The head start if no call waits. It also allows for TCP's backoff, and for a busy cell. */
+    private static final int CALM_RECOVERY_MS = 4000;
     /** A cell with this many unanswered handshakes counts as slow. */
     private static final int SLOW_HANDSHAKES = 3;
     private static final int SURVEY_MS = 3000;
@@ -104,6 +106,10 @@ final class Search extends Recoverable {
             return refusal == null && (check != null ? check.passedMs >= 0 : isEstablished());
         }
 
+        boolean hasFailed() {
+            return attempts > 0 && !isOwn;
+        }
+
         boolean refusesWith(Wire.Code code) {
             return refusal != null && refusal.getCode() == code;
         }
@@ -117,6 +123,8 @@ final class Search extends Recoverable {
     private final Map<String, Server> servers = new LinkedHashMap<>();
     private final List<Server> given = new ArrayList<>();
     private final long beganMs = Deadline.nowMs();
+    /** A quarter of the lease that was left at the start, within a limit. */
+    private final long firstStepMs;
     private List<String> advertised;
     private long restUntilMs;
     /** The latest sign that the network works, after which silence suggests a busy replica. */
@@ -148,6 +156,7 @@ final class Search extends Recoverable {
         order.forEach(address -> servers.computeIfAbsent(address, Server::new));
         route.servers().forEach(address -> given.add(servers.get(address)));
         advertised = session.members;
+        firstStepMs = session.withinLease(3 * ELECTION_MS, 4);
         long mostMs = Math.min(session.returnWithinMs, session.leaseLeftMs() / 2);
         if (mostMs > 0) {
             restUntilMs = Deadline.nowMs() + ThreadLocalRandom.current()
@@ -288,7 +297,11 @@ final class Search extends Recoverable {
     }
 
     private long count(Predicate<Server> test) {
-        return servers.values().stream().filter(test).count();
+        long count = 0;
+        for (Server server : servers.values()) {
+            count += test.test(server) ? 1 : 0;
+        }
+        return count;
     }
 
     private boolean isLargeOrSlow() {
@@ -307,7 +320,7 @@ final class Search extends Recoverable {
     }
 
     private boolean isQuiet() {
-        return workedMs >= 0 && Deadline.nowMs() < endOfWait(workedMs, 2 * QUESTION_MS);
+        return workedMs >= 0 && Deadline.nowMs() < endOfWait(workedMs, CALM_RECOVERY_MS);
     }
 
     private boolean isRaced(Server server) {
@@ -324,16 +337,15 @@ final class Search extends Recoverable {
     /** In a crowd, a silent connection gets time to recover, and standbys are raced in turn. */
     private long raceAtMs(Server server) {
         PathCheck check = server.check;
-        if (check != null && Connection.isBackoffCapped
+        if (check != null
                 && (server.isUnreachable || check.passedMs - check.beganMs > 2 * AGAIN_MS)) {
             workedMs = Math.max(workedMs, check.passedMs);
         }
         if (isQuiet() && isRaced(server) && !server.wasNamed && isCalmCrowd()) {
-            return endOfWait(workedMs, 2 * QUESTION_MS);
+            return endOfWait(workedMs, CALM_RECOVERY_MS);
         }
-        if (server.check != null && isRaced(server)) {
-            return endOfWait(Connection.isBackoffCapped ? server.check.passedMs : beganMs,
-                    RECOVERY_MS);
+        if (check != null && isRaced(server)) {
+            return endOfWait(check.passedMs, isCalmCrowd() ? CALM_RECOVERY_MS : RECOVERY_MS);
         }
         return server.silent != null && !server.wasNamed
                 && count(other -> other.silent != null && other.check != null) > 0
@@ -410,7 +422,8 @@ final class Search extends Recoverable {
             return now + lookMs();
         }
         boolean isUnreachable = server.isConnecting();
-        if (server.silent == null && server.isEstablished() && (hasLease || server.isUnproven)) {
+        if (server.silent == null && server.isEstablished()
+                && (hasLease || server.isUnproven || server.link.hasAnswered())) {
             server.silent = server.link;
             server.silent.onEnd = why -> server.silent = null;
             server.link = null;
@@ -523,7 +536,8 @@ final class Search extends Recoverable {
      * Silent connections count only while the session's own is silent too, or has just been.
      */
     private boolean hasAskedEnough() {
-        return isCalmCrowd() && count(server -> server.isChosen && server.named == null
+        return isCalmCrowd() && count(server -> server.isChosen
+                && (server.named == null || server.named.acceptsConnections())
                 && advertised.contains(server.address) && !server.address.equals(lostAddress)
                 && (server.isConnected() || server.silent != null && (wasLinked || isQuiet())))
                 >= Math.max(2, advertised.size() / 2) && session.leaseLeftMs() > 0;
@@ -536,11 +550,7 @@ final class Search extends Recoverable {
         }
         long gapMs = session.isInCrowd() && chosen > 0 ? session.withinLease(ELECTION_MS, 8)
                 : chosen < 2 ? 0 : 2 * AGAIN_MS;
-        Server connected = servers.values().stream().filter(server -> !server.isChosen
-                && server.link != null && !server.address.equals(lostAddress)).findFirst()
-                .orElse(null);
-        boolean allFailed = servers.values().stream().filter(server -> server.isChosen)
-                .allMatch(server -> server.attempts > 0 && !server.isOwn);
+        boolean allFailed = count(server -> server.isChosen && !server.hasFailed()) == 0;
         if (now < choseMs + gapMs && !allFailed) {
             return choseMs + gapMs;
         } else if (hasAskedEnough()) {
@@ -550,8 +560,11 @@ final class Search extends Recoverable {
             }
             return Long.MAX_VALUE;
         }
+        Predicate<Server> isPreferred = server -> !server.isChosen && server.link != null
+                && !server.address.equals(lostAddress);
+        boolean hasPreferred = count(isPreferred) > 0;
         for (Server server : servers.values()) {
-            if (!server.isChosen && (connected == null || server == connected)) {
+            if (hasPreferred ? isPreferred.test(server) : !server.isChosen) {
                 server.isChosen = true;
                 choseMs = now;
                 chosen++;
@@ -594,8 +607,7 @@ final class Search extends Recoverable {
             return false;
         }
         // At a round-robin balancer, each check would skip a replica.
-        boolean hasFailed = advertised.contains(server.address)
-                && count(other -> other.attempts > 0 && !other.isOwn) > 0;
+        boolean hasFailed = advertised.contains(server.address) && count(Server::hasFailed) > 0;
         return isRaced(server) || !server.isOwn
                 && (hasFailed || count(other -> other.isUnreachable || other.isConnecting()) > 0);
     }
@@ -756,6 +768,9 @@ final class Search extends Recoverable {
                 if (needsRedial(server)) {
                     // A round-robin balancer needs many attempts.
                     pause(server, 2 * AGAIN_MS << Math.min(server.attempts / 16, 3));
+                } else if (isCalmCrowd()) {
+                    // The master is probably busy, so a late crowd must not ask more often.
+                    server.dueMs = Math.max(server.dueMs, Deadline.nowMs() + firstStepMs);
                 }
                 if (!named.isAsked) {
                     named.dueMs = Math.min(named.dueMs,
@@ -820,11 +835,12 @@ final class Search extends Recoverable {
 
     /** Throws if further questions are of no use. One server alone ends no session. */
     private void judge() {
+        if (count(Server::hasFailed) < servers.size()) {
+            return;
+        }
         // A stranger in the application's list says nothing about the session's cell.
         List<Server> refusing = given.stream().filter(server -> server.refusal != null
                 && !(session.exists() && server.refusesWith(Wire.Code.WRONG_CELL))).toList();
-        boolean isNobodyLeft = servers.values().stream()
-                .allMatch(server -> server.attempts > 0 && !server.isOwn);
         boolean mostRefuse = refusing.size() * 2 > given.size();
         if (session.exists()) {
             // The route may lead to a successor of the cell, such as one restored from a backup.
@@ -837,11 +853,11 @@ final class Search extends Recoverable {
             boolean isReplaced = servers.values().stream().anyMatch(server ->
                     server.refusesWith(Wire.Code.WRONG_CELL) && (server.address.equals(lostAddress)
                             || session.members.contains(server.address) && !isMapped || hasMoved));
-            if (isNobodyLeft && (isReplaced || mostRefuse && session.leaseLeftMs() <= 0)) {
+            if (isReplaced || mostRefuse && session.leaseLeftMs() <= 0) {
                 throw new ChubbyException(ErrorCode.SESSION_EXPIRED,
                         "the servers do not take this session any more: " + session.troubles);
             }
-        } else if (isNobodyLeft && (mostRefuse || !refusing.isEmpty() && !cell.wasReached)) {
+        } else if (mostRefuse || !refusing.isEmpty() && !cell.wasReached) {
             Server first = refusing.get(0);
             throw new ChubbyException(ChubbyException.codeOf(first.refusal),
                     first.address + ": " + first.refusal.getMessage());

@@ -318,11 +318,15 @@ final class Session extends Recoverable {
     }
 
     private void expectAnswer(long withinMs) {
-        schedule(withinLease(patienceMs(withinMs, vainLinks, leaseLeftMs()), 2), () -> {
-            troubles.put(link.address, "no answer");
-            needsMaster = true;
-            wake();
-        });
+        long waitMs = withinLease(patienceMs(withinMs, vainLinks, leaseLeftMs()), 2);
+        long dueMs = Deadline.nowMs() + waitMs;
+        // If this process is late itself, the answer may only be waiting to be read.
+        schedule(waitMs, () -> schedule(
+                withinLease(Math.min(Deadline.nowMs() - dueMs, waitMs), 4), () -> {
+                    troubles.put(link.address, "no answer");
+                    needsMaster = true;
+                    wake();
+                }));
     }
 
     private void create() {
@@ -480,6 +484,11 @@ final class Session extends Recoverable {
 
     void adopt(Link found, Wire.FindMasterReply reply) {
         try {
+            if (link != null && isInCrowd() && link.isUsable() && !isLinkedTo(found.address)
+                    && !isLinkedTo(reply.getAddress())) {
+                // The former master may only be late. A new standby would cost a handshake.
+                standbys.keep(link.reopen());
+            }
             closeLink();
         } finally {
             link = found;

@@ -33,6 +33,8 @@ final class Relay implements AutoCloseable {
     volatile int largestBatch;
     /** The addresses of further relays, which seem to be the other replicas. */
     volatile List<String> others = List.of();
+    /** If it is not null, the relay seems to be a follower of the master at this address. */
+    volatile String follows;
     final AtomicInteger connections = new AtomicInteger();
     final AtomicInteger answers = new AtomicInteger();
 
@@ -143,6 +145,9 @@ final class Relay implements AutoCloseable {
         if (reply.hasFindMaster()) {
             reply.getFindMasterBuilder().setAddress(address()).clearServers().addServers(address())
                     .addAllServers(others);
+            if (follows != null) {
+                reply.getFindMasterBuilder().setAddress(follows).setSelf(false);
+            }
         } else if (reply.hasCreateSession()) {
             reply.getCreateSessionBuilder().setReturnWithinMs(returnWithinMs);
         } else if (reply.hasKeepAlive()) {

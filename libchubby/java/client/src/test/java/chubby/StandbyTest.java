@@ -13,6 +13,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
+import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -100,6 +101,25 @@ class StandbyTest {
         };
         master.close();
         assertTrue(client.checkSequencer(lock.sequencer()).isPresent() && lock.isHeld());
+    }
+
+    /** The master is silent because it is busy, and more work would keep it so. */
+    @Test
+    void aLateHolderCausesNoFurtherWork() throws Exception {
+        successor.follows = master.address();
+        successor.others = List.of(master.address());
+        try (ChubbyClient late = CELL.client().servers(master.address()).connectTimeout(HANG)
+                .lease(Duration.ofSeconds(4)).build()) {
+            FencedLock lock = late.lock("/ls/local/busy");
+            master.passes = request -> false;
+            lock.whenLost().toCompletableFuture().get();
+            int answers = successor.answers.get();
+            int connections = master.connections.get();
+            master.passes = request -> true;
+            master.cut();
+            assertTrue(answers <= 6, "the follower was asked " + answers + " times");
+            assertTrue(connections <= 2, "the master got " + connections + " connections");
+        }
     }
 
     @Test
