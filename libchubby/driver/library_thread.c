@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/os/thread.h"
+#include "driver/searches.h"
 
 /* Most lists of servers for which the thread remembers their cell. Few programs have more. */
 #define AGREED_MAX 8u
@@ -22,7 +23,8 @@ struct library_thread {
 	pid_t pid; /* of the process that started it */
 	pthread_t thread;
 	struct transport *transport;
-	struct timers timers; /* only the thread with the turn uses these three */
+	struct timers timers; /* only the thread with the turn uses these four */
+	struct search_entry *searches;
 	struct agreed agreed[AGREED_MAX];
 	uint32_t agreed_next;
 	atomic_bool stop;
@@ -71,6 +73,7 @@ static void member_served(struct library_thread *t, struct chubby *cell)
 		if (cell->member.ready)
 			DL_DELETE2(t->ready, cell, member.previous_ready, member.next_ready);
 		pthread_mutex_unlock(&t->mutex);
+		searches_leave(&t->searches, cell);
 		transport_user_end(cell->member.user);
 		sem_post(&cell->member.left); /* from here on the session may be gone */
 		return;
@@ -115,6 +118,16 @@ bool library_thread_recall(const struct chubby *cell, uint8_t ret_cell_id[WIRE_C
 	if (a != NULL)
 		memcpy(ret_cell_id, a->cell_id, sizeof(a->cell_id));
 	return a != NULL;
+}
+
+void library_thread_share_search(struct chubby *cell)
+{
+	const char *tls = cell_route_tls(&cell->refresh.route, cell->tls);
+
+	if (!cell->own_connection)
+		searches_join(&cell->member.thread->searches, cell,
+			      servers_hash(cell) ^
+				      bytes_hash(bytes_of_text(tls != NULL ? tls : "")));
 }
 
 /* Serves the sessions that are ready now. Sessions that become ready meanwhile wait for the next

@@ -20,8 +20,9 @@ struct library_thread;
 /* A session that the thread serves. */
 struct library_thread_member {
 	struct library_thread *thread;
-	struct transport_user *user; /* only the thread with the turn uses these two */
+	struct transport_user *user; /* only the thread with the turn uses these three */
 	struct timer timer;
+	struct search_entry *search;                /* NULL: it searches alone */
 	uint32_t calls_sent;                        /* as counted in the thread's calls_sent */
 	struct chubby *previous_ready, *next_ready; /* guarded by the thread's mutex */
 	struct chubby *previous, *next;             /* of the process's sessions */
@@ -44,6 +45,9 @@ struct transport *library_thread_transport(const struct chubby *cell);
 void library_thread_agreed(struct chubby *cell, const uint8_t cell_id[WIRE_CELL_ID_BYTES]);
 MUST_USE bool library_thread_recall(const struct chubby *cell,
 				    uint8_t ret_cell_id[WIRE_CELL_ID_BYTES]);
+/* Lets the session share its search for the master with the others that have the same servers and
+ * TLS files. Call this whenever those change. The caller has the turn. */
+void library_thread_share_search(struct chubby *cell);
 /* Notes that there is something in the session's inbox. Any thread may call this, with the
  * inbox_mutex. Without that mutex, library_thread_serve() must follow. */
 struct library_thread *library_thread_ready(struct chubby *cell);

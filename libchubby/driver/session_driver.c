@@ -493,10 +493,12 @@ static void link_activity_report(struct chubby *cell, int64_t now_ns)
 		session_link_moved(cell->session, link, transport_moved(cell->member.user, link));
 }
 
-static void agreement_recall(struct chubby *cell)
+/* Connects the session with what the process knows about its servers. */
+static void servers_adopt(struct chubby *cell)
 {
 	uint8_t cell_id[WIRE_CELL_ID_BYTES];
 
+	library_thread_share_search(cell);
 	if (library_thread_recall(cell, cell_id))
 		session_agree(cell->session, cell_id);
 }
@@ -506,7 +508,7 @@ static void route_follow(struct chubby *cell)
 	if (cell->refresh.lookup == NULL && discovery_due_ns(cell) == TIME_NEVER)
 		return;
 	if (discovery_step(cell, input_time(cell)))
-		agreement_recall(cell);
+		servers_adopt(cell);
 	actions_carry_out(cell, NULL);
 }
 
@@ -527,7 +529,7 @@ void session_driver_posted(struct chubby *cell)
 						       cell->own_connection);
 		transport_user_secure(cell->member.user, cell->tls);
 		session_observe(cell->session, transport_contact, cell->member.user);
-		agreement_recall(cell);
+		servers_adopt(cell);
 		actions_carry_out(cell, NULL);
 	}
 	route_follow(cell);

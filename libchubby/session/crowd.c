@@ -47,21 +47,29 @@ static bool is_queued_at_master(const struct session *s)
 	return false;
 }
 
+int64_t crowd_least_pause_ns(const struct session *s)
+{
+	return reconnect_least_pause_ns(s->return_within_ns, s->lease_told_ns);
+}
+
 struct reconnect_pace session_pace(const struct session *s)
 {
-	return (struct reconnect_pace){s->lease_end_ns, crowd_is_there(s),
-				       server_may_be_balancer(s, &s->servers[s->link_server]),
-				       newcomer_keeps_handshake(s)};
+	return (struct reconnect_pace){
+		.lease_end_ns = s->lease_end_ns,
+		.least_pause_ns = crowd_least_pause_ns(s),
+		.is_large_cell = crowd_is_there(s),
+		.may_use_balancer = server_may_be_balancer(s, &s->servers[s->link_server]),
+		.keeps_handshake = newcomer_keeps_handshake(s),
+	};
 }
 
 int64_t crowd_bound_ns(const struct session *s, int64_t pause_ns)
 {
-	return reconnect_bound_ns(pause_ns, s->lease_end_ns, s->now_ns);
+	return time_later(reconnect_bound_ns(pause_ns, s->lease_end_ns, s->now_ns),
+			  time_earlier(pause_ns, crowd_least_pause_ns(s)));
 }
 
-/* Whether no caller waits for an answer of the cell. Callers that wait for a lock keep their
- * place in its queue. */
-static bool is_calm(const struct session *s)
+bool crowd_is_calm(const struct session *s)
 {
 	return !s->closing && s->state != SESSION_CONNECTING && s->extensions.count == 0 &&
 	       s->changes.count + s->looks.count + s->later.count + s->sent.count == 0;
@@ -74,9 +82,9 @@ int64_t crowd_retry_ns(const struct session *s)
 	const int64_t pause_ns = time_earlier(time_later(s->return_within_ns, ASK_NEXT_CALMLY_NS),
 					      RETRY_MOST_NS);
 
-	if (!crowd_is_there(s) || !is_calm(s))
+	if (!crowd_is_there(s) || !crowd_is_calm(s))
 		return 0;
-	return s->now_ns < s->lease_end_ns ? pause_ns : 2 * pause_ns;
+	return (s->now_ns < s->lease_end_ns ? pause_ns : 2 * pause_ns) / shared_search_weight(s);
 }
 
 int64_t crowd_poll_ns(const struct session *s)
@@ -88,14 +96,14 @@ int64_t crowd_queue_ns(const struct session *s, int64_t since_ns)
 {
 	int64_t left_ns = (s->lease_end_ns - since_ns) / 4;
 
-	if (!is_calm(s) || left_ns < QUEUE_MOST_NS)
+	if (!crowd_is_calm(s) || left_ns < QUEUE_MOST_NS)
 		left_ns = QUEUE_MOST_NS;
-	return time_earlier(s->return_within_ns / 4, left_ns);
+	return time_later(time_earlier(s->return_within_ns / 4, left_ns), crowd_least_pause_ns(s));
 }
 
 int64_t crowd_ask_after_ns(const struct session *s, uint32_t asked)
 {
-	int64_t first_ns = is_calm(s) ? ASK_NEXT_CALMLY_NS : ASK_NEXT_NS;
+	int64_t first_ns = crowd_is_calm(s) ? ASK_NEXT_CALMLY_NS : ASK_NEXT_NS;
 	int64_t after_ns = first_ns * ((INT64_C(1) << (asked < 8 ? asked : 8)) - 1);
 	int64_t left_ns = s->lease_end_ns - s->return_at_ns;
 
@@ -116,7 +124,7 @@ int64_t crowd_dial_at_ns(const struct session *s)
 	const bool is_attaching = s->link_state == LINK_ATTACHING &&
 				  server_contact(s, &s->servers[s->link_server]) ==
 					  CONTACT_HANDSHAKE;
-	const bool can_wait = crowd_is_there(s) && is_calm(s);
+	const bool can_wait = crowd_is_there(s) && crowd_is_calm(s);
 	uint32_t reached = 0, handshakes = 0;
 
 	for (uint32_t i = 0; i < s->server_count; i++) {
@@ -151,7 +159,7 @@ bool crowd_has_asked_enough(const struct session *s)
 {
 	uint32_t asked = 0;
 
-	if (!crowd_is_there(s) || !is_calm(s))
+	if (!crowd_is_there(s) || !crowd_is_calm(s))
 		return false;
 	for (uint32_t i = 0; i < s->server_count; i++) {
 		const struct server *v = &s->servers[i];
@@ -171,11 +179,11 @@ static int64_t pause_most_ns(const struct session *s, bool was_live)
 
 	if (was_live)
 		/* The rest of the lease is for the search itself. */
-		return is_calm(s) ? time_earlier(s->return_within_ns,
-						 (s->lease_end_ns - s->now_ns) / 2)
-				  : 0;
+		return crowd_is_calm(s) ? time_earlier(s->return_within_ns,
+						       (s->lease_end_ns - s->now_ns) / 2)
+					: 0;
 	most_ns = crowd_bound_ns(s, time_earlier(PAUSE_FIRST_NS << doubled, s->return_within_ns));
-	return is_calm(s) ? most_ns : time_earlier(most_ns, PAUSE_MOST_WITH_CALL_NS);
+	return crowd_is_calm(s) ? most_ns : time_earlier(most_ns, PAUSE_MOST_WITH_CALL_NS);
 }
 
 void crowd_put_off(struct session *s, bool was_live)
@@ -187,16 +195,19 @@ void crowd_put_off(struct session *s, bool was_live)
 		return;
 	s->vain = was_live ? 0 : s->vain + 1;
 	most_ns = pause_most_ns(s, was_live);
-	s->rests_calmly = is_calm(s);
+	s->rests_calmly = crowd_is_calm(s);
+	if (crowd_is_calm(s) && shared_search_weight(s) == 1)
+		most_ns = time_later(most_ns, crowd_least_pause_ns(s));
 	if (most_ns <= 0)
 		return;
 	least_ns = was_live ? time_earlier(ELECTION_NS, most_ns / 4) : 0;
-	s->return_at_ns += rng_between(&s->rng, least_ns, most_ns);
+	s->return_at_ns = shared_search_align(s,
+					      s->now_ns + rng_between(&s->rng, least_ns, most_ns));
 }
 
 bool crowd_is_left(const struct session *s)
 {
-	return s->rests_calmly && s->return_at_ns > s->now_ns && !is_calm(s);
+	return s->rests_calmly && s->return_at_ns > s->now_ns && !crowd_is_calm(s);
 }
 
 void crowd_leave(struct session *s)

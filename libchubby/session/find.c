@@ -36,9 +36,9 @@ static int64_t doubled_ns(int64_t pause_ns, uint32_t vain)
 	return pause_ns << (doubled < AGAIN_DOUBLED_MAX ? doubled : AGAIN_DOUBLED_MAX);
 }
 
-static int64_t retry_ns(struct session *s, struct server *v)
+static int64_t retry_ns(struct session *s, struct server *v, int64_t least_ns)
 {
-	int64_t pause_ns = doubled_ns(REFUSED_NS, v->vain++);
+	int64_t pause_ns = time_later(doubled_ns(REFUSED_NS, v->vain++), least_ns);
 
 	pause_ns = crowd_bound_ns(s, time_later(pause_ns, crowd_retry_ns(s)) / 2 * 3);
 	return s->now_ns + rng_between(&s->rng, pause_ns / 3, pause_ns);
@@ -72,6 +72,7 @@ void find_begin(struct session *s)
 	uint32_t order[SESSION_SERVERS_MAX] = {0}, asked = 0;
 	int64_t begin_ns = s->return_at_ns > s->now_ns ? s->return_at_ns : s->now_ns;
 
+	s->doubted_ns = s->now_ns;
 	if (s->seeking) {
 		ask_left_out(s);
 		return;
@@ -135,7 +136,7 @@ static bool question_postpone(struct session *s, struct server *v)
 
 	if (crowd_has_asked_enough(s)) {
 		at_ns = TIME_NEVER;
-		check_ns = DIAL_CHECK_NS;
+		check_ns = time_later(DIAL_CHECK_NS, crowd_least_pause_ns(s));
 	}
 	if (s->now_ns >= at_ns)
 		return false;
@@ -154,6 +155,8 @@ void find_tick(struct session *s)
 		return;
 	if (crowd_is_left(s))
 		crowd_leave(s);
+	if (shared_search_replaces_questions(s))
+		return;
 	for (uint32_t i = 0; i < s->server_count; i++) {
 		struct server *v = &s->servers[i];
 		struct session_action *a;
@@ -306,7 +309,7 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 								  s->trials.trouble)});
 			return;
 		}
-		v->ask_at_ns = retry_ns(s, v);
+		v->ask_at_ns = retry_ns(s, v, answered ? 0 : crowd_least_pause_ns(s));
 		if (!answered && r->error == ERROR_DEADLINE_EXCEEDED &&
 		    server_contact(s, v) == CONTACT_ESTABLISHED)
 			v->ask_at_ns = now_ns; /* its connection has recovered, or was replaced */
@@ -319,7 +322,7 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 	for (uint32_t i = 0; i < r->find_master.server_count; i++)
 		(void)server_learn(s, r->find_master.servers[i], &index);
 	if (r->epoch.n < s->epoch.n || !server_learn(s, r->find_master.address, &master)) {
-		v->ask_at_ns = retry_ns(s, v); /* it is behind, and will know soon */
+		v->ask_at_ns = retry_ns(s, v, 0); /* it is behind, and will know soon */
 		return;
 	}
 	/* If ports are forwarded, the address that the cell has for its master may not be

@@ -315,6 +315,7 @@ static void kept_alive(struct session *s, const struct reply *r)
 	s->keepalive_id = 0;
 	cell_kept_alive(s, r);
 	link_epoch_told(s, r->epoch);
+	shared_search_heard(s);
 	cache_kept_alive(s, sent_ns, r);
 	if (attaching) {
 		/* The session becomes safe first, so that it asks about each wait only once. */

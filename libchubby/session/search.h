@@ -32,7 +32,9 @@ uint32_t servers_member_count(const struct session *s);
 void servers_shuffle(struct session *s, uint32_t order[SESSION_SERVERS_MAX]);
 
 /* ---- crowd.c ---- */
-/* Limits a pause to a fraction of the remaining lease. */
+/* See reconnect_least_pause_ns(). It is 0 in a small cell. */
+int64_t crowd_least_pause_ns(const struct session *s);
+/* Limits a pause to a fraction of the remaining lease, but not below the least pause. */
 int64_t crowd_bound_ns(const struct session *s, int64_t pause_ns);
 /* Returns the earliest time at which a question may open another connection. */
 int64_t crowd_dial_at_ns(const struct session *s);
@@ -42,6 +44,9 @@ bool crowd_has_asked_enough(const struct session *s);
 void crowd_note_use(struct session *s, const struct server *v);
 /* Whether the master told that thousands of clients must spread their return. */
 bool crowd_is_there(const struct session *s);
+/* Whether no caller waits for an answer of the cell. Callers that wait for a lock keep their
+ * place in its queue. */
+bool crowd_is_calm(const struct session *s);
 /* The additional time that an answer may take, since other clients are served first. */
 int64_t crowd_queue_ns(const struct session *s, int64_t since_ns);
 /* The time between the first question and the one after `asked` questions. */
@@ -55,6 +60,17 @@ int64_t crowd_poll_ns(const struct session *s);
 /* Whether a call has come since, so that the attempt must begin now. */
 bool crowd_is_left(const struct session *s);
 void crowd_leave(struct session *s);
+
+/* ---- shared_search.c ---- */
+/* Call this before asking any server. True: the session has linked to the master that another
+ * session has heard, or has postponed its questions because another session is searching. */
+bool shared_search_replaces_questions(struct session *s);
+/* Notes that the master has answered a KeepAlive. */
+void shared_search_heard(struct session *s);
+/* Returns the number of sessions on whose behalf this one searches, including itself. */
+uint32_t shared_search_weight(const struct session *s);
+/* Rounds a time down to one at which other members wake up too. */
+int64_t shared_search_align(const struct session *s, int64_t at_ns);
 
 /* ---- newcomer.c ---- */
 /* Whether the client uses TLS, and has no session yet. */

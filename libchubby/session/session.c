@@ -4,6 +4,7 @@
 #include "session/calls.h"
 #include "session/claim.h"
 #include "session/search.h"
+#include "session/shared_search.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -128,6 +129,7 @@ void session_free(struct session *s)
 		call_free(s, s->calls);
 	session_actions_done(s);
 	watches_forget(s);
+	session_share_search(s, NULL);
 	timers_release(&s->timers);
 	survey_drop(s);
 	free(s->gone);
@@ -402,12 +404,17 @@ static int64_t attach_late_at(const struct session *s)
 {
 	int64_t since_ns = s->link_began_ns > s->link_moved_ns ? s->link_began_ns
 							       : s->link_moved_ns;
+	const int64_t most_ns = s->link_began_ns + (SESSION_ATTACH_MOST_NS << s->slow_attaches);
 
 	if (s->probe.wait_until_ns != 0)
 		return crowd_queue_ns(s, since_ns) + s->probe.wait_until_ns;
+	/* In a large cell, another attach would only join the end of the master's queue. The race
+	 * detects a dead connection meanwhile, and the search detects another master. */
+	if (crowd_is_there(s) && link_race_at(s) != TIME_NEVER &&
+	    !server_may_be_balancer(s, &s->servers[s->link_server]))
+		return crowd_queue_ns(s, since_ns) + most_ns;
 	return crowd_queue_ns(s, since_ns) +
-	       time_earlier(since_ns + (SESSION_ATTACH_PATIENCE_NS << s->slow_attaches),
-			    s->link_began_ns + (SESSION_ATTACH_MOST_NS << s->slow_attaches));
+	       time_earlier(since_ns + (SESSION_ATTACH_PATIENCE_NS << s->slow_attaches), most_ns);
 }
 
 /* Handles a late answer to the attach. A server that sends something, but late, has many clients

@@ -5,6 +5,7 @@
  *   find.c       finds the master
  *   servers.c    ... among the known addresses
  *   crowd.c      ... while thousands of clients do the same
+ *   shared_search.c  ... together with the other sessions of its connections
  *   newcomer.c   ... before there is a session
  *   cell.c       ... and its cell
  *   standby.c    ... without a handshake
@@ -230,6 +231,8 @@ struct session {
 	const void *contact_context;
 	int64_t dialled_ns; /* when a question or a link last needed a new connection */
 	bool seeking;
+	struct shared_search *shared; /* borrowed; NULL: it searches alone */
+	int64_t doubted_ns;           /* what other sessions heard before this time is outdated */
 	uint32_t named_again; /* since a master answered: how often the silent one was named */
 	int64_t deposed_ns;   /* when a replica last said that it is no master */
 	/* The time over which clients spread their return, as the last master told; 0: it has

@@ -70,6 +70,7 @@ void connection_free(struct connection *c)
 	if (c->due)
 		LL_DELETE2(t->due, c, next_due);
 	DL_DELETE2(*c->list, c, previous, next);
+	pool_leave(t, c->pool);
 	http2_free(c->http2);
 	tls_destroy(c->tls);
 	buffer_release(&c->unsent);
@@ -78,6 +79,15 @@ void connection_free(struct connection *c)
 	free(c->tls_directory);
 	free(c->address);
 	free(c);
+}
+
+/* Returns the time until which a failed connection fails new calls. A link does not wait for the
+ * backoff of a large cell, because a replica has just named its server as the master. */
+static int64_t failed_until_ns(const struct connection *c, bool for_link)
+{
+	const bool backs_off = !for_link && c->pool != NULL && c->pace.is_large_cell;
+
+	return c->failed_ns + time_later(FAILED_NS, backs_off ? c->pace.least_pause_ns : 0);
 }
 
 void connection_fail(struct connection *c, const char *trouble)
@@ -97,7 +107,7 @@ void connection_fail(struct connection *c, const char *trouble)
 		mux_fail(c->mux);
 	c->timer.kind = TIMER_CONNECTION;
 	c->failed_ns = clock_now_ns();
-	timers_set(&t->timers, &c->timer, c->failed_ns + FAILED_NS);
+	timers_set(&t->timers, &c->timer, failed_until_ns(c, false));
 }
 
 /* Whether the server has not sent its first word yet. */
@@ -202,7 +212,8 @@ struct connection *connection_new(struct transport_user *u, const char *address,
 	int64_t now_ns = clock_now_ns();
 
 	c->transport = t;
-	c->list = u->own_connection ? &u->connections : &t->connections;
+	c->pool = u->pool != NULL ? pool_join(t, u->tls) : NULL;
+	c->list = c->pool != NULL ? &c->pool->connections : &u->connections;
 	c->address = mem_strdup(address);
 	c->place = place;
 	c->pace = u->pace;
@@ -237,20 +248,20 @@ static bool leads_to(const struct connection *c, const struct transport_user *u,
 struct connection *connection_to(struct transport_user *u, const char *address, uint32_t place,
 				 bool for_link)
 {
-	struct connection *list = u->own_connection ? u->connections : u->transport->connections;
+	struct connection *list = user_connections(u);
 	int64_t now_ns = clock_now_ns();
 	struct connection *c, *doubted = NULL;
 	uint32_t greetings = 0;
 
 	DL_FOREACH2(list, c, next)
 	{
+		if (!leads_to(c, u, address, place))
+			continue;
+		(void)old_address_is_possible(c, false); /* This may retire it. */
 		/* The timer runs only while a thread waits for events. */
-		bool takes = c->failed ? !c->served && now_ns < c->failed_ns + FAILED_NS
-				       : http2_takes_calls(c->http2);
-
-		if (leads_to(c, u, address, place))
-			(void)old_address_is_possible(c, false); /* This may retire it. */
-		if (!leads_to(c, u, address, place) || !takes ||
+		if (c->failed && (c->served || now_ns >= failed_until_ns(c, for_link)))
+			c->retired = true;
+		if (c->retired || (!c->failed && !http2_takes_calls(c->http2)) ||
 		    (for_link && connection_links(c) >= LINKS_PER_CONNECTION))
 			continue;
 		c->pace = u->pace;
@@ -267,7 +278,7 @@ struct connection *connection_to(struct transport_user *u, const char *address, 
 enum contact transport_contact(const void *user, const char *address)
 {
 	const struct transport_user *u = user;
-	const struct connection *c = u->own_connection ? u->connections : u->transport->connections;
+	const struct connection *c = user_connections(u);
 	enum contact best = CONTACT_NONE;
 
 	for (; c != NULL; c = c->next) {
@@ -281,7 +292,7 @@ enum contact transport_contact(const void *user, const char *address)
 /* The minimum age keeps the sessions that share a connection from replacing it in turn. */
 void transport_redial(struct transport_user *u, const char *address)
 {
-	struct connection *list = u->own_connection ? u->connections : u->transport->connections;
+	struct connection *list = user_connections(u);
 	const int64_t now_ns = clock_now_ns();
 	struct connection *c, *next;
 
@@ -298,7 +309,7 @@ void transport_redial(struct transport_user *u, const char *address)
 
 void transport_withdraw(struct transport_user *u, const char *address)
 {
-	struct connection *c = u->own_connection ? u->connections : u->transport->connections;
+	struct connection *c = user_connections(u);
 
 	for (; c != NULL; c = c->next) {
 		bool is_needed = c->mux != NULL || c->kept_until_ns != 0;

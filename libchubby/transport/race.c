@@ -79,6 +79,19 @@ static bool turn_take(const struct connection *c, int64_t now_ns)
 	return true;
 }
 
+/* A replica that was suspended holds its calls until the election, but answers handshakes at once.
+ * The PING lets the incumbent answer first. It is not sent if a proxy might acknowledge it on
+ * behalf of a frozen replica. Replicas refuse PINGs that are less than 300 ms apart. */
+static void incumbent_ping(struct connection *c, int64_t now_ns)
+{
+	if (!c->pace.is_large_cell || c->pace.may_use_balancer || c->pinged_ns > c->heard_ns ||
+	    now_ns - c->heard_ns < PROGRESS_NS)
+		return;
+	c->pinged_ns = now_ns;
+	http2_ping(c->http2);
+	connection_due(c);
+}
+
 void race_begin(struct connection *c, struct transport_user *u)
 {
 	const int64_t now_ns = clock_now_ns();
@@ -93,6 +106,7 @@ void race_begin(struct connection *c, struct transport_user *u)
 	if (c->challenger != NULL && race_handshake_is_overdue(c->challenger, now_ns))
 		connection_free(c->challenger);
 	c->pace = u->pace;
+	incumbent_ping(c, now_ns);
 	if (c->challenger != NULL ||
 	    (u->pace.is_large_cell && c->mux == NULL && !turn_take(c, now_ns)))
 		return;

@@ -14,7 +14,8 @@
 #include "base/clock.h"
 
 /* Time for which an answer counts for others. A later session asks again, since it may have lost
- * its master after that answer. */
+ * its master after that answer. On a silent connection it does not, because the questions would
+ * pile up for as long as the silence lasts. */
 #define TOGETHER_NS (1 * NS_PER_S)
 #define TOLD_NS (1 * NS_PER_S)
 /* Larger than any shared request or answer. */
@@ -51,7 +52,7 @@ bool question_joins(struct question *q, struct connection *c, const struct reque
 {
 	struct question *other;
 
-	if (r->kind != MESSAGE_FIND_MASTER || q->user->own_connection || c->failed)
+	if (r->kind != MESSAGE_FIND_MASTER || q->user->pool == NULL || c->failed)
 		return false;
 	if (c->told.answer.size > 0 && q->asked_ns - c->told.at_ns < TOLD_NS &&
 	    bytes_equal(request, buffer_view(&c->told.asked))) {
@@ -63,7 +64,7 @@ bool question_joins(struct question *q, struct connection *c, const struct reque
 	DL_FOREACH2(c->questions, other, next)
 	{
 		if (other->over || other->asked.size == 0 ||
-		    q->asked_ns - other->asked_ns >= TOGETHER_NS ||
+		    (q->asked_ns - other->asked_ns >= TOGETHER_NS && !c->is_silent) ||
 		    !bytes_equal(request, buffer_view(&other->asked)))
 			continue;
 		follow(q, other);

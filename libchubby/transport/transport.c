@@ -105,8 +105,8 @@ void transport_free(struct transport *t)
 	if (t == NULL)
 		return;
 	CHECK(t->unfolding == NULL && t->breaking == NULL && t->answered == NULL);
-	while (t->connections != NULL)
-		connection_free(t->connections);
+	while (t->pools != NULL)
+		connection_free(t->pools->connections);
 	descriptors_release(t);
 	timers_release(&t->timers);
 	buffer_release(&t->plain);
@@ -142,12 +142,17 @@ struct transport_user *transport_user_new(struct transport *t, void *owner, bool
 
 	u->transport = t;
 	u->owner = owner;
-	u->own_connection = own_connection;
+	u->pool = own_connection ? NULL : pool_join(t, NULL);
 	return u;
 }
 
 void transport_user_secure(struct transport_user *u, const char *directory)
 {
+	struct pool *former = u->pool;
+
+	if (former != NULL)
+		u->pool = pool_join(u->transport, directory);
+	pool_leave(u->transport, former);
 	free(u->tls);
 	u->tls = directory != NULL ? mem_strdup(directory) : NULL;
 }
@@ -165,6 +170,7 @@ void transport_user_end(struct transport_user *u)
 	questions_forget(u);
 	while (u->connections != NULL)
 		connection_free(u->connections);
+	pool_leave(u->transport, u->pool);
 	free(u->tls);
 	free(u);
 }

@@ -4,6 +4,7 @@
  *   transport.c          the queue of events: epoll, posts, timers; users
  *   dial.c               connects to an address
  *   connection.c         connections to servers: their sockets, what is sent and received
+ *   pool.c               the connections that users share
  *   old_address.c        distrusts a remembered address until DNS confirms it
  *   race.c               replaces a silent connection, if a new one is answered first
  *   http2.c              the gRPC calls on a connection, by nghttp2
@@ -78,22 +79,22 @@ struct transport {
 	struct timers timers;
 	struct epoll_event events[EVENTS_AT_ONCE]; /* to handle from `event_next` on */
 	uint32_t event_next, event_count;
-	struct connection *connections; /* owned: those that users share */
-	struct connection *dialling;    /* those of all users that are not connected yet */
-	struct connection *due;         /* with something to send */
-	struct mux *unfolding;          /* its messages are being read */
-	struct mux *breaking;           /* its links are being reported as lost */
-	struct question *answered;      /* to be reported */
-	struct buffer plain;            /* bytes to encrypt; empty between two uses */
+	struct pool *pools;          /* owned */
+	struct connection *dialling; /* those of all users that are not connected yet */
+	struct connection *due;      /* with something to send */
+	struct mux *unfolding;       /* its messages are being read */
+	struct mux *breaking;        /* its links are being reported as lost */
+	struct question *answered;   /* to be reported */
+	struct buffer plain;         /* bytes to encrypt; empty between two uses */
 	uint8_t received[RECEIVE_BYTES];
 };
 
 struct transport_user {
 	struct transport *transport;
 	void *owner;
-	bool own_connection;
 	struct reconnect_pace pace;
 	char *tls;                      /* owned: the directory of its files; NULL: none */
+	struct pool *pool;              /* NULL: it has its own connections */
 	struct connection *connections; /* owned: its own connections */
 	struct question *questions;     /* owned: not reported yet */
 	struct lane *lanes;             /* owned */
@@ -106,6 +107,22 @@ void source_change(struct transport *t, struct source *s, uint32_t events);
 void source_remove(struct transport *t, struct source *s, bool keep_open);
 /* Notes that a lookup has its answer. Any thread may call this. */
 void transport_named(void *transport);
+
+/* ---- pool.c ---- */
+
+struct pool {
+	char *name;                     /* owned: the TLS directory, or empty */
+	struct connection *connections; /* owned */
+	uint32_t references;            /* by users and by connections */
+	UT_hash_handle hh;
+};
+
+/* Returns a reference to the pool of this directory; NULL means no TLS. */
+struct pool *pool_join(struct transport *t, const char *tls_directory);
+/* Drops a reference. NULL is allowed. */
+void pool_leave(struct transport *t, struct pool *p);
+/* Returns the first of the connections that the user may use. */
+struct connection *user_connections(const struct transport_user *u);
 
 /* ---- dial.c ---- */
 
@@ -179,19 +196,21 @@ struct recalled {
 
 struct connection {
 	struct transport *transport;
-	struct connection **list; /* the list that contains it: of all users, or of its only user */
-	char *address;            /* owned */
-	uint32_t place;           /* number of the address that is wanted; 0: any */
-	uint32_t places;          /* number of addresses of the name; 0: not known yet */
-	char *tls_directory;      /* owned; NULL: it speaks plain text */
-	struct tls *tls;          /* owned; NULL as well until it is connected */
-	struct http2 *http2;      /* owned */
-	struct dial *dial;        /* owned; NULL: connected, or failed */
+	struct pool *pool;         /* NULL: it belongs to one user */
+	struct connection **list;  /* the list that contains it: of its pool, or of its only user */
+	char *address;             /* owned */
+	uint32_t place;            /* number of the address that is wanted; 0: any */
+	uint32_t places;           /* number of addresses of the name; 0: not known yet */
+	char *tls_directory;       /* owned; NULL: it speaks plain text */
+	struct tls *tls;           /* owned; NULL as well until it is connected */
+	struct http2 *http2;       /* owned */
+	struct dial *dial;         /* owned; NULL: connected, or failed */
 	struct recalled *recalled; /* owned; NULL unless its address is unconfirmed */
 	struct source source;
 	struct reconnect_pace pace;                /* of its latest user */
 	struct connection *challenger, *incumbent; /* its opponent in a race; at most one is set */
 	int64_t created_ns;
+	int64_t pinged_ns;      /* when a race last sent a PING on it */
 	int64_t recovered_ns;   /* when its last race was called off */
 	bool was_stalled;       /* TCP had not delivered its data when it was last raced */
 	bool is_silent;         /* it is established, but has left a call unanswered */

@@ -20,7 +20,8 @@ enum contact {
 
 /* These values determine how urgently a session reconnects. */
 struct reconnect_pace {
-	int64_t lease_end_ns; /* 0: there has been no lease */
+	int64_t lease_end_ns;   /* 0: there has been no lease */
+	int64_t least_pause_ns; /* see reconnect_least_pause_ns() */
 	bool is_large_cell;
 	bool may_use_balancer; /* a new connection may lead to another replica than the link's */
 	bool keeps_handshake;  /* a new connection would only join the end of the same queue */
@@ -33,6 +34,14 @@ static inline int64_t reconnect_bound_ns(int64_t wait_ns, int64_t lease_end_ns, 
 	const int64_t step_ns = time_later((lease_end_ns - now_ns) / 4, RECONNECT_STEP_MIN_NS);
 
 	return now_ns < lease_end_ns ? time_earlier(wait_ns, step_ns) : wait_ns;
+}
+
+/* Returns the least pause between two attempts of a session, however little of its lease is left.
+ * It is 100 microseconds for each session of the cell, so the total rate of attempts does not grow
+ * with the fleet. It is at most a tenth of the lease, so a short lease has several attempts. */
+static inline int64_t reconnect_least_pause_ns(int64_t return_within_ns, int64_t lease_ns)
+{
+	return time_earlier(return_within_ns, lease_ns) / 10;
 }
 
 #endif

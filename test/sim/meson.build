@@ -96,7 +96,8 @@ test('sim-gray', sim_exe, args: gray + ['--seeds', sanitized ? '1..2' : '1..8'],
 test('sim-gray-chaos', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'gray-chaos'],
   suite: 'sim', timeout: 120)
 
-foreach profile, seeds : {'fleet': '1..2', 'fleet-restart': '1..1', 'fleet-outage': '1..1', 'starved': '1..8'}
+foreach profile, seeds : {'fleet': '1..2', 'fleet-restart': '1..1', 'fleet-outage': '1..1',
+    'fleet-late': '1..1', 'starved': '1..8'}
   if not sanitized or profile == 'starved'
     test('sim-' + profile, sim_exe, suite: ['sim', 'slow'], timeout: 600,
       args: ['--profile', profile, '--seeds', seeds, '--until', '90s'])

@@ -60,7 +60,14 @@
 /* ---- profiles and options ------------------------------------------------------------------- */
 
 /* The fault that a fleet meets: see fleet/fleet.h. */
-enum sim_fleet { FLEET_NONE, FLEET_FAILOVER, FLEET_RESTART, FLEET_OUTAGE, FLEET_STARVED };
+enum sim_fleet {
+	FLEET_NONE,
+	FLEET_FAILOVER,
+	FLEET_RESTART,
+	FLEET_OUTAGE,
+	FLEET_STARVED,
+	FLEET_LATE
+};
 
 /* Says what can happen in a run. Rates are in parts per million; a mean time of 0 means never. */
 struct sim_profile {

@@ -87,6 +87,7 @@ unit_tests = {
     'session_cell': [session_dep],
     'session_claim': [session_dep],
     'session_crowd': [session_dep],
+    'session_shared': [session_dep],
     'session_invariants': [session_dep],
     'session_lock': [session_dep],
     'session_moved': [session_dep],

@@ -41,6 +41,7 @@ static void ask(struct world *w, struct sim_app *a, const struct session_action 
 {
 	struct buffer bytes;
 
+	sim_fleet_asked(w, a, server_index(a, action->server));
 	buffer_init(&bytes, WIRE_MESSAGE_MAX_BYTES);
 	if (wire_encode_request(&action->request, &bytes) != ERROR_OK)
 		sim_fail(w, "a%u: a question cannot be encoded", a->index);

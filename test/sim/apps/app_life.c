@@ -118,6 +118,7 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 	a->session = session_new(&config, sim_app_now(w, a));
 	a->world = w;
 	session_observe(a->session, sim_fleet_contact, a);
+	sim_fleet_join(w, a);
 	if (a->visitor != NULL || w->scenario != NULL)
 		agree(w, a);
 	if (a->gateway != NULL)

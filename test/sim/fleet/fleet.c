@@ -1,9 +1,15 @@
 #include "fleet/fleet.h"
 
+#include "wire/renewal.h"
+
 /* The holders all start at once, which is not what these runs are about. */
 #define STARTED_NS (8 * NS_PER_S)
 #define FAULT_NS (35 * NS_PER_S)
 #define OUTAGE_NS (7 * NS_PER_S)
+#define LONG_OUTAGE_NS (20 * NS_PER_S)
+#define GROUP_SIZE 250
+/* On their own, the holders of a group ask more than 20,000 times during the long outage. */
+#define GROUP_QUESTIONS_MAX 1000
 /* A holder needs one for a random replica, and mostly another for the master. */
 #define RESTART_HANDSHAKES_PERCENT 220
 #define STARVED_FROM_NS (10 * NS_PER_S)
@@ -26,8 +32,29 @@ static int64_t fault_at_ns(const struct world *w)
 	return w->options->profile->fleet == FLEET_STARVED ? STARVED_FROM_NS : FAULT_NS;
 }
 
+/* Returns the first app of this one's group, or NULL. */
+static struct sim_app *group_of(const struct world *w, const struct sim_app *a)
+{
+	const uint32_t number = a->index - w->options->clients;
+
+	if (w->options->profile->fleet != FLEET_LATE || a->visitor == NULL ||
+	    number >= w->options->profile->visitors / 2)
+		return NULL;
+	return &w->apps->apps[a->index - number % GROUP_SIZE];
+}
+
+void sim_fleet_join(struct world *w, struct sim_app *a)
+{
+	if (group_of(w, a) != NULL)
+		session_share_search(a->session, &group_of(w, a)->search);
+}
+
 void sim_fleet_start(struct world *w)
 {
+	for (uint32_t i = 0; i < w->apps->count; i++) {
+		if (group_of(w, &w->apps->apps[i]) != NULL)
+			w->apps->apps[i].clock = group_of(w, &w->apps->apps[i])->clock;
+	}
 	plan(w, STEP_SAMPLE, 0, STARTED_NS);
 	plan(w, STEP_FAULT, 0, fault_at_ns(w) + rng_between(&w->fault_rng, 0, 2 * NS_PER_S));
 }
@@ -97,7 +124,10 @@ static void pause_for(struct world *w, struct host *h, int64_t duration_ns)
 
 static void restart(struct world *w, struct host *h)
 {
-	const int64_t down_ns = w->options->profile->fleet == FLEET_OUTAGE ? OUTAGE_NS : NS_PER_S;
+	const enum sim_fleet kind = w->options->profile->fleet;
+	const int64_t down_ns = kind == FLEET_LATE     ? LONG_OUTAGE_NS
+				: kind == FLEET_OUTAGE ? OUTAGE_NS
+						       : NS_PER_S;
 
 	sim_host_crash(h);
 	sim_push(w, &(struct sim_event){.at_ns = w->now_ns + down_ns,
@@ -172,6 +202,25 @@ static void check_handshakes(struct world *w)
 		count += w->apps->apps[i].handshakes;
 	if (count * 100 > w->apps->count * RESTART_HANDSHAKES_PERCENT)
 		sim_fail(w, "%u clients needed %u handshakes to return", w->apps->count, count);
+}
+
+/* Jitter may shorten a pause to a third of the least one; a quarter allows for clock drift. */
+void sim_fleet_asked(struct world *w, struct sim_app *a, uint32_t host)
+{
+	const int64_t least_ns = renewal_return_within_ns(w->apps->count) / 10;
+	const int64_t pause_ns = w->now_ns - a->asked_ns[host];
+	struct sim_app *group = group_of(w, a);
+
+	if (w->options->profile->fleet != FLEET_LATE || a->visitor == NULL ||
+	    w->hosts[host].state != HOST_DOWN || w->calm)
+		return;
+	a->asked_ns[host] = w->now_ns;
+	if (group != NULL && ++group->group_questions > GROUP_QUESTIONS_MAX)
+		sim_fail(w, "the group of a%u asks more than %d times", group->index,
+			 GROUP_QUESTIONS_MAX);
+	if (group == NULL && pause_ns < least_ns / 4)
+		sim_fail(w, "a%u asks a replica again after %lld ms", a->index,
+			 (long long)(pause_ns / NS_PER_MS));
 }
 
 void sim_fleet_news(struct world *w, const struct sim_app *a, enum session_state state)

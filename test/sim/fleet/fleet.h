@@ -8,6 +8,9 @@
  *   - Until the fault, every holder has three quarters of its lease left at all times.
  *   - FLEET_FAILOVER, FLEET_OUTAGE, FLEET_STARVED: no holder's lease runs out at the client.
  *   - FLEET_RESTART: the holders need few handshakes to return.
+ *   - FLEET_LATE: the cell is down for longer than a lease. Half of the holders run in groups that
+ *     share their search, and a group asks about as often as one holder with a call. The others
+ *     do not ask faster when their leases run out.
  *   - FLEET_STARVED: the master's lease returns to its configured length afterwards.
  *
  * Runs need --until 90s.
@@ -19,6 +22,10 @@
 
 void sim_fleet_start(struct world *w);
 void sim_fleet_event(struct world *w, const struct sim_event *e);
+/* Call this when an app has a new session. */
+void sim_fleet_join(struct world *w, struct sim_app *a);
+/* Call this for each of an app's questions. */
+void sim_fleet_asked(struct world *w, struct sim_app *a, uint32_t host);
 /* Takes a change of a holder's state. */
 void sim_fleet_news(struct world *w, const struct sim_app *a, enum session_state state);
 /* Returns when a message that would arrive at `at_ns` does so, after its handshake. */

@@ -217,6 +217,11 @@ static const struct sim_profile profiles[] = {
 		FLEET, .fleet = FLEET_OUTAGE, .visitors = 4000,
 	},
 	{
+		/* All replicas refuse connections for longer than a lease. */
+		.name = "fleet-late",
+		FLEET, .fleet = FLEET_LATE, .visitors = 4000,
+	},
+	{
 		/* The replicas get the processor for a moment, twice a second. */
 		.name = "starved",
 		FLEET, .fleet = FLEET_STARVED, .visitors = 20,

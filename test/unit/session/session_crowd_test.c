@@ -105,6 +105,7 @@ static void retries_follow_the_size(void **state)
 	end(&c);
 }
 
+/* A pause is at most a quarter of the remaining lease, or the least pause for the cell's size. */
 static void pauses_end_within_the_lease(void **state)
 {
 	const struct reply refused = {.kind = MESSAGE_FIND_MASTER, .error = ERROR_UNAVAILABLE};
@@ -116,7 +117,7 @@ static void pauses_end_within_the_lease(void **state)
 
 		session_answer(c.s, c.now, a.question, false, &refused);
 		assert_true(c.s->servers[a.server].ask_at_ns - c.now <=
-			    (session_lease_end(c.s) - c.now) / 4);
+			    time_later((session_lease_end(c.s) - c.now) / 4, WITHIN / 10));
 		look(&c);
 	}
 	end(&c);
@@ -147,6 +148,22 @@ static void one_handshake_at_a_time(void **state)
 	assert_in_range(until_asked(&c), half / 2 - 100 * MS, half / 2 + 200 * MS);
 	look(&c);
 	assert_true(until_asked(&c) >= 8 * NS_PER_S);
+	end(&c);
+}
+
+/* Another attach would join the end of the master's queue. */
+static void awaits_a_slow_master(void **state)
+{
+	struct client c;
+	int64_t began;
+
+	(void)lose(&c, 1, NS_PER_S);
+	(void)until_asked(&c);
+	answer_question(&c, find(&c, SESSION_ASK)->question, "b:2", 4);
+	assert_non_null(find(&c, SESSION_CONNECT));
+	for (began = c.now; count_of(&c, SESSION_DISCONNECT) == 0;)
+		at(&c, session_next_tick(c.s) - c.now);
+	assert_in_range(c.now - began, SESSION_ATTACH_MOST_NS, SESSION_ATTACH_MOST_NS + WITHIN);
 	end(&c);
 }
 
@@ -217,6 +234,7 @@ int main(void)
 		cmocka_unit_test(retries_follow_the_size),
 		cmocka_unit_test(pauses_end_within_the_lease),
 		cmocka_unit_test(one_handshake_at_a_time),
+		cmocka_unit_test(awaits_a_slow_master),
 		cmocka_unit_test(with_a_call),
 		cmocka_unit_test(a_few),
 		cmocka_unit_test(less_and_less),

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include <netinet/in.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -146,6 +147,98 @@ static void test_silence_is_no_lateness(void **state)
 	close(fd);
 }
 
+static const struct reconnect_pace large_cell = {.lease_end_ns = TIME_NEVER,
+						 .least_pause_ns = 600 * NS_PER_S,
+						 .is_large_cell = true};
+
+/* Serves the transport for this long, or until it reports something. */
+static enum transport_event_kind serve(struct transport *t, int64_t for_ns)
+{
+	const int64_t end_ns = clock_now_ns() + for_ns;
+	struct transport_event ev;
+
+	do {
+		transport_next(t, end_ns, &ev);
+		arena_release(&ev.arena);
+	} while (ev.kind == TRANSPORT_TIMEOUT && clock_now_ns() < end_ns);
+	return ev.kind;
+}
+
+/* Serves the transport until the descriptor can be read. */
+static void serve_until_readable(struct transport *t, int fd)
+{
+	while (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) == 0)
+		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
+}
+
+/* A replica that holds all calls until an election still answers handshakes, and PINGs. */
+static void test_a_ping_keeps_a_slow_connection(void **state)
+{
+	static const uint8_t settings[9] = {0, 0, 0, 4};
+	static const uint8_t ping[17] = {0, 0, 8, 6}, acknowledgement[17] = {0, 0, 8, 6, 1};
+	struct transport *t = transport_new();
+	struct transport_user *u = transport_user_new(t, state, false);
+	char address[32], received[4096];
+	int listener = silent_server(address), fd;
+	const char *found;
+	ssize_t size;
+
+	transport_enter(t);
+	transport_user_pace(u, large_cell);
+	transport_connect(u, address, 1);
+	serve_until_readable(t, listener);
+	fd = accept(listener, NULL, NULL);
+	assert_int_equal(write(fd, settings, sizeof(settings)), sizeof(settings));
+	while (transport_contact(u, address) != CONTACT_ESTABLISHED)
+		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
+	assert_int_equal(serve(t, 500 * NS_PER_MS), TRANSPORT_TIMEOUT);
+	for (int i = 0; i < 3; i++)
+		transport_race(u, 1);
+	assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
+	size = read(fd, received, sizeof(received));
+	found = memmem(received, (size_t)size, ping, sizeof(ping));
+	assert_ptr_equal(found, received + size - sizeof(ping)); /* There is only one. */
+	assert_int_equal(write(fd, acknowledgement, sizeof(ping)), sizeof(ping));
+	while (transport_contact(u, address) != CONTACT_ESTABLISHED)
+		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
+	transport_leave(t);
+	transport_user_end(u);
+	transport_free(t);
+	close(fd);
+	close(listener);
+}
+
+/* Questions share the backoff after a refused connection, but a link dials the master at once. */
+static void test_a_refusal_is_shared(void **state)
+{
+	const struct request r = {.kind = MESSAGE_FIND_MASTER};
+	struct transport *t = transport_new();
+	struct transport_user *u = transport_user_new(t, state, false);
+	char address[32];
+	int listener = silent_server(address);
+	struct sockaddr_in at;
+	socklen_t size = sizeof(at);
+
+	assert_int_equal(getsockname(listener, (struct sockaddr *)&at, &size), 0);
+	close(listener);
+	listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	assert_int_equal(bind(listener, (struct sockaddr *)&at, size), 0);
+	transport_enter(t);
+	transport_user_pace(u, large_cell);
+	for (uint64_t number = 1; number <= 2; number++) {
+		assert_true(transport_ask(u, address, 0, number, &r, 600 * NS_PER_S));
+		assert_int_equal(serve(t, 20 * NS_PER_S), TRANSPORT_ANSWER);
+		assert_int_equal(listen(listener, 8), 0);
+		assert_int_equal(serve(t, 150 * NS_PER_MS), TRANSPORT_TIMEOUT);
+	}
+	transport_connect(u, address, 1);
+	serve_until_readable(t, listener);
+	transport_leave(t);
+	transport_user_end(u);
+	transport_free(t);
+	close(listener);
+}
+
 static int interrupted_server;
 static int64_t interrupted_until_ns;
 
@@ -192,6 +285,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_stirred_although_served),
 		cmocka_unit_test(test_no_address),
+		cmocka_unit_test(test_a_ping_keeps_a_slow_connection),
+		cmocka_unit_test(test_a_refusal_is_shared),
 		cmocka_unit_test(test_silence_is_no_lateness),
 		cmocka_unit_test(test_what_came_during_a_stop_is_before_the_deadline),
 	};
