@@ -16,6 +16,7 @@ LEASE_S = 12
 LEASE_MAX_S = 60
 STRETCH_SESSIONS = 20000
 GRACE_S = 45
+STALL_S = 4
 NEWCOMERS = 1000
 SAMPLES = 1000
 RELOADED = "client-port were replaced"
@@ -23,9 +24,13 @@ RELOADED = "client-port were replaced"
 Figures = dict[str, float]
 
 
+def lease_s(sessions: int) -> float:
+    return min(LEASE_S * max(1, sessions / STRETCH_SESSIONS), LEASE_MAX_S)
+
+
 def outlast_leases(sessions: int = 0) -> None:
     """Afterwards, every holder has either renewed its lease or reported that it ran out."""
-    time.sleep(min(LEASE_S * max(1, sessions / STRETCH_SESSIONS), LEASE_MAX_S))
+    time.sleep(lease_s(sessions))
 
 
 def handshakes(c: Any) -> int:
@@ -70,14 +75,43 @@ def has_all_holders(c: Any, i: int, fleet: Fleet) -> bool:
                 metrics["held_calls"] >= 0.9 * count)
 
 
-def restart_all(c: Any, fleet: Fleet) -> Figures:
-    c.stop(*c.first_machines(), how=signal.SIGKILL)
-    c.start(*c.first_machines())
+def await_return(c: Any, fleet: Fleet) -> Figures:
     began = time.monotonic()
     wait_for("the holders to return",
              lambda: any(has_all_holders(c, i, fleet) for i in c.first_machines()),
              4 * GRACE_S, interval=0.5)
-    figures = {"seconds until all were back": time.monotonic() - began}
+    return {"seconds until all were back": time.monotonic() - began}
+
+
+def stall(c: Any, replicas: list[int], seconds: float) -> None:
+    for i in replicas:
+        c.pause(i)
+    time.sleep(seconds)
+    for i in replicas:
+        c.resume(i)
+
+
+def kill_and_stall(c: Any, fleet: Fleet) -> Figures:
+    """Kills the master. While the fleet returns, the other replicas are suspended twice."""
+    master = c.wait_master()
+    c.kill(master)
+    for _ in range(2):
+        time.sleep(STALL_S)
+        stall(c, [i for i in c.first_machines() if i != master], STALL_S)
+    figures = await_return(c, fleet)
+    c.start(master)
+    return figures
+
+
+def stall_beyond_lease(c: Any, fleet: Fleet) -> Figures:
+    stall(c, list(c.first_machines()), lease_s(fleet.count) + STALL_S)
+    return await_return(c, fleet)
+
+
+def restart_all(c: Any, fleet: Fleet) -> Figures:
+    c.stop(*c.first_machines(), how=signal.SIGKILL)
+    c.start(*c.first_machines())
+    figures = await_return(c, fleet)
     if c.tls:
         figures["handshakes for each holder"] = handshakes(c) / fleet.count
     outlast_leases(fleet.count)
@@ -135,4 +169,5 @@ EVENTS: dict[str, Callable[[Any, Fleet], Figures]] = {
     "rushed": lambda c, fleet: restart_each(c, fleet, asks=False),
     "burst": lambda c, fleet: burst(c, fleet, is_gated=False),
     "stampede": lambda c, fleet: burst(c, fleet, is_gated=True),
+    "stall": kill_and_stall, "suspend": stall_beyond_lease,
     "restart": restart_all, "rotate": rotate, "latency": latency}
