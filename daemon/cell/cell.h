@@ -567,21 +567,39 @@ struct lock_waiter {
 	struct bytes owner; /* owned */
 };
 
+/* The arrays of holders and waiters may have gaps (gaps.h), except in a row. Only their first
+ * elements may be accessed directly; otherwise use lock_holder_at() and lock_waiter_at(). */
 struct lock {
 	uint64_t instance; /* instance of its node */
 	enum lock_mode mode;
 	uint64_t generation;    /* rises whenever the lock goes from free to held */
 	struct revision period; /* beginning of the hold period: the fencing token */
 	uint32_t holder_count;
-	struct lock_holder *holders;         /* owned, in order of their grants */
-	uint32_t waiter_count, absent_count; /* the first includes the second */
-	struct lock_waiter *waiters;         /* owned, FIFO */
+	struct lock_holder *holders;            /* owned, in order of their grants */
+	uint32_t waiter_count, absent_count;    /* the first includes the second */
+	struct lock_waiter *waiters;            /* owned, FIFO */
+	struct gaps *holder_gaps, *waiter_gaps; /* owned; NULL: none */
 	/* Lock-delay in force; delay_ns 0: none. After a failed shared hold it bars exclusive
 	 * requests only. */
 	int64_t delay_ns;
 	struct revision delay_began;
 	enum lock_mode delay_after;
 };
+
+/* Returns the number of gaps in front of the element at that position. */
+uint32_t gaps_before(const struct gaps *g, uint32_t position);
+
+static inline struct lock_holder *lock_holder_at(const struct lock *l, uint32_t position)
+{
+	return l->holders + position +
+	       (l->holder_gaps != NULL ? gaps_before(l->holder_gaps, position) : 0);
+}
+
+static inline struct lock_waiter *lock_waiter_at(const struct lock *l, uint32_t position)
+{
+	return l->waiters + position +
+	       (l->waiter_gaps != NULL ? gaps_before(l->waiter_gaps, position) : 0);
+}
 
 /* Returns a shallow copy of the node's lock, which must exist. */
 struct lock node_lock(const struct node *n);
@@ -599,6 +617,8 @@ static inline bool lock_is_in_use(const struct lock *l)
 
 /* Returns the number of holders whose grants are not newer than this one. */
 uint32_t lock_holders_until(const struct lock *l, struct grant grant);
+/* Returns the number of waiters whose tickets are older than this one. */
+uint32_t lock_waiters_before(const struct lock *l, struct revision ticket);
 
 /* The answer to a request, which is stored and given again when the request is repeated. It has
  * numbers only, and at most 128 bytes when stored. */

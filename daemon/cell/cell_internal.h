@@ -10,6 +10,7 @@
  *   node_ops.c    what entries do to nodes
  *   meta_ops.c    what entries do to the cell's own record
  *   lock.c        grants, queue, lock-delay: the mechanics
+ *   gaps.c        the arrays of a lock's holders and waiters
  *   lock_ops.c    what entries do to locks
  *   lock_users.c  index: which (session, handle) holds or awaits which lock
  *   used_locks.c  index: the locks that are in use, by their paths
@@ -291,7 +292,8 @@ static inline uint32_t moving_steps(uint32_t count)
 	return count / 1024;
 }
 
-/* Does the same for the removal of an element, for which the shorter side of the array moves. */
+/* Does the same for the removal of an element. This is the cost of moving the shorter side of the
+ * array, which gaps.c avoids. It stays, because replicas of all versions must count alike. */
 static inline uint32_t removal_steps(uint32_t position, uint32_t count)
 {
 	return moving_steps(position < count / 2 ? position : count - position);

@@ -58,7 +58,7 @@ static bool is_ahead(struct search *s, struct session_id id, const struct lock *
 		if (user->ticket.n == ticket)
 			continue;
 		if (!step(s) || (user->ticket.n < ticket &&
-				 !l->waiters[lock_waiter_position(l, user->ticket)].probe))
+				 !lock_waiter_at(l, lock_waiter_position(l, user->ticket))->probe))
 			return true;
 	}
 	return false;
@@ -93,7 +93,7 @@ static void add_waiters(struct search *s, struct session_entry *party, const str
 		used->seen_all = used->seen_exclusive = l->lock.waiter_count;
 	}
 	for (uint32_t i = from; i < *seen && step(s); i++) {
-		const struct lock_waiter *w = &l->lock.waiters[i];
+		const struct lock_waiter *w = lock_waiter_at(&l->lock, i);
 		struct session_entry *session = session_find(s->c, w->session);
 
 		if (!w->probe && conflict(mode, w->mode) && is_new(s, session) &&
@@ -120,9 +120,11 @@ static bool look_at(struct search *s, struct session_entry *session)
 	for (; user != NULL && step(s); user = lock_user_next(user)) {
 		const struct lock_entry *l = lock_of(user->node);
 		const uint32_t at = user->holds ? 0 : lock_waiter_position(&l->lock, user->ticket);
-		const enum lock_mode mode = user->holds ? l->lock.mode : l->lock.waiters[at].mode;
+		const enum lock_mode mode = user->holds ? l->lock.mode
+							: lock_waiter_at(&l->lock, at)->mode;
 
-		if (user->node->node.deleted || (!user->holds && l->lock.waiters[at].probe))
+		if (user->node->node.deleted ||
+		    (!user->holds && lock_waiter_at(&l->lock, at)->probe))
 			continue;
 		if (user->instance == s->instance && conflict(mode, s->mode))
 			return true;

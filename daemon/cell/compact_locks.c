@@ -35,8 +35,10 @@ struct lock node_lock(const struct node *n)
 
 const struct lock *lock_for_row(const struct cell *c, const struct node *n)
 {
-	if (!lock_is_compact(n))
+	if (!lock_is_compact(n)) {
+		lock_close_gaps((struct lock_entry *)n->lock);
 		return n->lock;
+	}
 	c->index->row_lock = node_lock(n);
 	return &c->index->row_lock;
 }

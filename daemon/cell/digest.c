@@ -459,9 +459,9 @@ static void add_lock(struct digest *sum, const struct lock *l)
 {
 	digest_add(sum, digest_of_lock(l));
 	for (uint32_t i = 0; i < l->holder_count; i++)
-		digest_add(sum, digest_of_holder(l->instance, &l->holders[i]));
+		digest_add(sum, digest_of_holder(l->instance, lock_holder_at(l, i)));
 	for (uint32_t i = 0; i < l->waiter_count; i++)
-		digest_add(sum, digest_of_waiter(l->instance, &l->waiters[i]));
+		digest_add(sum, digest_of_waiter(l->instance, lock_waiter_at(l, i)));
 }
 
 static void add_session(struct digest *sum, const struct session *s)

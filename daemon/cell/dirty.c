@@ -90,6 +90,8 @@ static struct tracked *find_row(struct cell *c, struct row *row)
 		return n == NULL ? NULL : &n->row;
 	case ROW_LOCK:
 		l = lock_find(c, row->key);
+		if (l != NULL)
+			lock_close_gaps(l);
 		row->lock = l == NULL ? NULL : &l->lock;
 		return l == NULL ? NULL : &l->row;
 	case ROW_SESSION:

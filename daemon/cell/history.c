@@ -230,6 +230,6 @@ void history_note(struct cell *c, const struct node_entry *n, uint32_t position,
 	struct past_hold hold;
 
 	CHECK(position < l->holder_count);
-	hold = hold_describe(c, l, &l->holders[position], NULL);
+	hold = hold_describe(c, l, lock_holder_at(l, position), NULL);
 	history_add(c, &n->node, &hold, end);
 }

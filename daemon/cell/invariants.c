@@ -19,7 +19,7 @@ struct totals {
 static const char *check_holders(const struct cell *c, const struct lock *l)
 {
 	for (uint32_t i = 0; i < l->holder_count; i++) {
-		const struct lock_holder *h = &l->holders[i];
+		const struct lock_holder *h = lock_holder_at(l, i);
 		const struct lock_user *user = lock_user_find(c, h->session, l->instance,
 							      h->handle);
 
@@ -42,7 +42,7 @@ static const char *check_waiters(const struct cell *c, const struct lock *l)
 	uint32_t absent_count = 0;
 
 	for (uint32_t i = 0; i < l->waiter_count; i++) {
-		const struct lock_waiter *w = &l->waiters[i];
+		const struct lock_waiter *w = lock_waiter_at(l, i);
 		const struct lock_user *user = lock_user_find(c, w->session, l->instance,
 							      w->handle);
 
@@ -50,7 +50,7 @@ static const char *check_waiters(const struct cell *c, const struct lock *l)
 			return "C2: a waiter's session does not live";
 		if (user == NULL || user->holds || user->ticket.n != w->ticket.n)
 			return "a waiter is not in the index of lock users, or as another one";
-		if (i > 0 && l->waiters[i - 1].ticket.n >= w->ticket.n)
+		if (i > 0 && lock_waiter_at(l, i - 1)->ticket.n >= w->ticket.n)
 			return "C3: waiters do not stand in order of their tickets";
 		if (w->ticket.n > c->meta.revision.n)
 			return "C3: a ticket of the future";

@@ -145,20 +145,20 @@ static bool lock_is_sound(const struct lock *l)
 	    (unsigned)l->delay_after > LOCK_EXCLUSIVE || l->waiter_count > CELL_WAITERS_MAX)
 		return false;
 	for (uint32_t i = 0; i < l->waiter_count; i++) {
-		const struct lock_waiter *w = &l->waiters[i];
+		const struct lock_waiter *w = lock_waiter_at(l, i);
 
 		if ((w->mode != LOCK_SHARED && w->mode != LOCK_EXCLUSIVE) ||
 		    w->owner.size > CELL_TEXT_MAX_BYTES)
 			return false;
-		if (i > 0 && l->waiters[i - 1].ticket.n >= w->ticket.n)
+		if (i > 0 && lock_waiter_at(l, i - 1)->ticket.n >= w->ticket.n)
 			return false;
 	}
 	for (uint32_t i = 0; i < l->holder_count; i++) {
-		if (l->holders[i].owner.size > CELL_TEXT_MAX_BYTES)
+		if (lock_holder_at(l, i)->owner.size > CELL_TEXT_MAX_BYTES)
 			return false;
 	}
 	for (uint32_t i = 1; i < l->holder_count; i++) {
-		struct grant a = l->holders[i - 1].grant, b = l->holders[i].grant;
+		struct grant a = lock_holder_at(l, i - 1)->grant, b = lock_holder_at(l, i)->grant;
 
 		if (a.revision.n > b.revision.n ||
 		    (a.revision.n == b.revision.n && a.index >= b.index))
@@ -190,9 +190,9 @@ static enum error load_lock(struct cell *c, const struct lock *stored)
 	l->lock.delay_began = stored->delay_began;
 	l->lock.delay_after = stored->delay_after;
 	for (uint32_t i = 0; i < stored->holder_count; i++)
-		lock_put_holder(l, i, &stored->holders[i]);
+		lock_put_holder(l, i, lock_holder_at(stored, i));
 	for (uint32_t i = 0; i < stored->waiter_count; i++)
-		lock_append_waiter(l, &stored->waiters[i]);
+		lock_append_waiter(l, lock_waiter_at(stored, i));
 	lock_count(c, l);
 	CHECK(RB_INSERT(lock_tree, &c->index->locks, l) == NULL);
 	return ERROR_OK;
@@ -350,20 +350,20 @@ static const char *link_lock(struct cell *c, struct lock_entry *l)
 	node_update_reapable(c, n);
 	unfinished_set(c, UNFINISHED_LOCK, lock->instance, lock_has_grants_left(c, n));
 	for (uint32_t i = 0; i < lock->holder_count; i++) {
-		struct lock_user *user = link_lock_user(c, lock->holders[i].session, n,
-							lock->holders[i].handle);
+		struct lock_user *user = link_lock_user(c, lock_holder_at(lock, i)->session, n,
+							lock_holder_at(lock, i)->handle);
 
 		if (user == NULL)
 			return "is held by no session, or twice by one handle";
-		lock_user_hold(c, user, lock->holders[i].grant);
+		lock_user_hold(c, user, lock_holder_at(lock, i)->grant);
 	}
 	for (uint32_t i = 0; i < lock->waiter_count; i++) {
-		struct lock_user *user = link_lock_user(c, lock->waiters[i].session, n,
-							lock->waiters[i].handle);
+		struct lock_user *user = link_lock_user(c, lock_waiter_at(lock, i)->session, n,
+							lock_waiter_at(lock, i)->handle);
 
 		if (user == NULL)
 			return "is awaited by no session, or twice by one handle";
-		user->ticket = lock->waiters[i].ticket;
+		user->ticket = lock_waiter_at(lock, i)->ticket;
 	}
 	return NULL;
 }

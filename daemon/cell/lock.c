@@ -16,6 +16,7 @@
  * work (C3).
  */
 #include "cell/cell_internal.h"
+#include "cell/gaps.h"
 #include "cell/locks.h"
 #include "cell/nodes.h"
 
@@ -24,58 +25,62 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Capacity up to which an empty array is kept, since a lock in use goes back and forth between none
- * and one. */
-#define KEPT_CAPACITY 8
-
 static bool grant_less(struct grant a, struct grant b)
 {
 	return a.revision.n != b.revision.n ? a.revision.n < b.revision.n : a.index < b.index;
 }
 
+/* The two searches use indexes, which is faster than converting a position in each step. A gap is
+ * all zeros, and stands for the element before it. */
 uint32_t lock_holders_until(const struct lock *l, struct grant grant)
 {
-	uint32_t low = 0, high = l->holder_count;
+	uint32_t low = 0, high = l->holder_count + gaps_count(l->holder_gaps);
 
 	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
+		const uint32_t middle = low + (high - low) / 2;
+		const struct lock_holder *h = &l->holders[middle];
 
-		if (grant_less(grant, l->holders[middle].grant))
+		while (h > l->holders && h->grant.revision.n == 0 && h->grant.index == 0)
+			h--;
+		if (grant_less(grant, h->grant))
 			high = middle;
 		else
 			low = middle + 1;
 	}
-	return low;
+	return gaps_position(l->holder_gaps, low);
 }
 
 uint32_t lock_holder_position(const struct lock *l, struct grant grant)
 {
 	const uint32_t count = lock_holders_until(l, grant);
 
-	return count == 0 || grant_less(l->holders[count - 1].grant, grant) ? UINT32_MAX
-									    : count - 1;
+	return count == 0 || grant_less(lock_holder_at(l, count - 1)->grant, grant) ? UINT32_MAX
+										    : count - 1;
 }
 
-static uint32_t waiters_before(const struct lock *l, struct revision ticket)
+uint32_t lock_waiters_before(const struct lock *l, struct revision ticket)
 {
-	uint32_t low = 0, high = l->waiter_count;
+	uint32_t low = 0, high = l->waiter_count + gaps_count(l->waiter_gaps);
 
 	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
+		const uint32_t middle = low + (high - low) / 2;
+		const struct lock_waiter *w = &l->waiters[middle];
 
-		if (l->waiters[middle].ticket.n < ticket.n)
+		while (w > l->waiters && w->ticket.n == 0)
+			w--;
+		if (w->ticket.n < ticket.n)
 			low = middle + 1;
 		else
 			high = middle;
 	}
-	return low;
+	return gaps_position(l->waiter_gaps, low);
 }
 
 uint32_t lock_waiter_position(const struct lock *l, struct revision ticket)
 {
-	const uint32_t at = waiters_before(l, ticket);
+	const uint32_t at = lock_waiters_before(l, ticket);
 
-	CHECK(at < l->waiter_count && l->waiters[at].ticket.n == ticket.n);
+	CHECK(at < l->waiter_count && lock_waiter_at(l, at)->ticket.n == ticket.n);
 	return at;
 }
 
@@ -94,167 +99,131 @@ static void owner_free(struct lock_entry *l, struct bytes *owner)
 		owned_free(owner);
 }
 
-/* Makes room at the end of the holders, which move in their memory like the queue. */
-static void make_room_for_holder(struct lock_entry *l)
+static struct gapped_array holders_get(const struct lock_entry *l)
 {
-	struct lock *lock = &l->lock;
-	uint32_t head = l->holder_base == NULL ? 0 : (uint32_t)(lock->holders - l->holder_base);
+	return (struct gapped_array){.base = l->holder_base,
+				     .first = l->lock.holders,
+				     .element_size = sizeof(struct lock_holder),
+				     .count = l->lock.holder_count,
+				     .capacity = l->holder_capacity,
+				     .gaps = l->lock.holder_gaps};
+}
 
-	if (head + lock->holder_count < l->holder_capacity)
-		return;
-	if (head >= l->holder_capacity / 2 && head > 0) {
-		memmove(l->holder_base, lock->holders,
-			lock->holder_count * sizeof(lock->holders[0]));
-		lock->holders = l->holder_base;
-		return;
-	}
-	l->holder_capacity = grown_capacity(l->holder_capacity, head + lock->holder_count + 1);
-	l->holder_base = mem_realloc_array(l->holder_base, l->holder_capacity,
-					   sizeof(lock->holders[0]));
-	lock->holders = l->holder_base + head;
+static void holders_set(struct lock_entry *l, const struct gapped_array *a)
+{
+	l->holder_base = a->base;
+	l->lock.holders = a->first;
+	l->lock.holder_count = a->count;
+	l->holder_capacity = a->capacity;
+	l->lock.holder_gaps = a->gaps;
+}
+
+static struct gapped_array waiters_get(const struct lock_entry *l)
+{
+	return (struct gapped_array){.base = l->waiter_base,
+				     .first = l->lock.waiters,
+				     .element_size = sizeof(struct lock_waiter),
+				     .count = l->lock.waiter_count,
+				     .capacity = l->waiter_capacity,
+				     .gaps = l->lock.waiter_gaps};
+}
+
+static void waiters_set(struct lock_entry *l, const struct gapped_array *a)
+{
+	l->waiter_base = a->base;
+	l->lock.waiters = a->first;
+	l->lock.waiter_count = a->count;
+	l->waiter_capacity = a->capacity;
+	l->lock.waiter_gaps = a->gaps;
+}
+
+void lock_close_gaps(struct lock_entry *l)
+{
+	struct gapped_array holders = holders_get(l), waiters = waiters_get(l);
+
+	gapped_close_from(&holders, 0);
+	gapped_close_from(&waiters, 0);
+	holders_set(l, &holders);
+	waiters_set(l, &waiters);
 }
 
 void lock_put_holder(struct lock_entry *l, uint32_t position, const struct lock_holder *h)
 {
-	struct lock *lock = &l->lock;
+	struct gapped_array holders = holders_get(l);
+	struct lock_holder *added = gapped_insert(&holders, position);
 
-	CHECK(position <= lock->holder_count);
-	if (position < lock->holder_count / 2 && lock->holders > l->holder_base) {
-		lock->holders--;
-		memmove(lock->holders, lock->holders + 1, position * sizeof(lock->holders[0]));
-	} else {
-		make_room_for_holder(l);
-		memmove(lock->holders + position + 1, lock->holders + position,
-			(lock->holder_count - position) * sizeof(lock->holders[0]));
-	}
-	lock->holders[position] = *h;
-	lock->holders[position].owner = owner_copy(l, h->owner);
-	lock->holder_count++;
+	holders_set(l, &holders);
+	*added = *h;
+	added->owner = owner_copy(l, h->owner);
 }
 
-static void shrink_holders(struct lock_entry *l)
-{
-	if (l->lock.holder_count > 0)
-		return;
-	l->lock.mode = LOCK_FREE;
-	if (l->holder_capacity > KEPT_CAPACITY) {
-		free(l->holder_base);
-		l->holder_base = NULL;
-		l->holder_capacity = 0;
-	}
-	l->lock.holders = l->holder_base;
-}
-
-/* Removes a holder. The shorter side of the array moves. */
 static void remove_holder(struct lock_entry *l, uint32_t position)
 {
-	struct lock *lock = &l->lock;
+	struct gapped_array holders = holders_get(l);
 
-	CHECK(position < lock->holder_count);
-	lock->holder_count--;
-	if (position < lock->holder_count / 2) {
-		memmove(lock->holders + 1, lock->holders, position * sizeof(lock->holders[0]));
-		lock->holders++;
-	} else {
-		memmove(lock->holders + position, lock->holders + position + 1,
-			(lock->holder_count - position) * sizeof(lock->holders[0]));
-	}
-	shrink_holders(l);
+	gapped_remove(&holders, position);
+	holders_set(l, &holders);
+	if (holders.count == 0)
+		l->lock.mode = LOCK_FREE;
 }
 
-/* Makes room at the end of the queue, which moves forward in its memory as its head is granted the
- * lock. */
-static void make_room_for_waiter(struct lock_entry *l)
+static void put_waiter(struct lock_entry *l, uint32_t position, const struct lock_waiter *w)
 {
-	struct lock *lock = &l->lock;
-	uint32_t head = l->waiter_base == NULL ? 0 : (uint32_t)(lock->waiters - l->waiter_base);
+	struct gapped_array waiters = waiters_get(l);
+	struct lock_waiter *added = gapped_insert(&waiters, position);
 
-	if (head + lock->waiter_count < l->waiter_capacity)
-		return;
-	if (head >= l->waiter_capacity / 2 && head > 0) {
-		memmove(l->waiter_base, lock->waiters,
-			lock->waiter_count * sizeof(lock->waiters[0]));
-		lock->waiters = l->waiter_base;
-		return;
-	}
-	l->waiter_capacity = grown_capacity(l->waiter_capacity, head + lock->waiter_count + 1);
-	l->waiter_base = mem_realloc_array(l->waiter_base, l->waiter_capacity,
-					   sizeof(lock->waiters[0]));
-	lock->waiters = l->waiter_base + head;
+	waiters_set(l, &waiters);
+	*added = *w;
+	added->owner = owner_copy(l, w->owner);
+	l->lock.absent_count += w->is_absent;
 }
 
 void lock_append_waiter(struct lock_entry *l, const struct lock_waiter *w)
 {
-	make_room_for_waiter(l);
-	l->lock.waiters[l->lock.waiter_count] = *w;
-	l->lock.waiters[l->lock.waiter_count++].owner = owner_copy(l, w->owner);
-	l->lock.absent_count += w->is_absent;
+	put_waiter(l, l->lock.waiter_count, w);
 }
 
-/* Inserts a waiter in the order of tickets. The shorter side of the queue moves, if it has room. */
-static void insert_waiter(struct lock_entry *l, const struct lock_waiter *w)
-{
-	struct lock *lock = &l->lock;
-	const uint32_t at = waiters_before(lock, w->ticket);
-
-	if (at < lock->waiter_count / 2 && lock->waiters > l->waiter_base) {
-		lock->waiters--;
-		memmove(lock->waiters, lock->waiters + 1, at * sizeof(*w));
-	} else {
-		make_room_for_waiter(l);
-		memmove(lock->waiters + at + 1, lock->waiters + at,
-			(lock->waiter_count - at) * sizeof(*w));
-	}
-	lock->waiters[at] = *w;
-	lock->waiters[at].owner = owner_copy(l, w->owner);
-	lock->waiter_count++;
-	lock->absent_count += w->is_absent;
-}
-
-static void shrink_queue(struct lock_entry *l)
-{
-	if (l->lock.waiter_count > 0)
-		return;
-	if (l->waiter_capacity > KEPT_CAPACITY) {
-		free(l->waiter_base);
-		l->waiter_base = NULL;
-		l->waiter_capacity = 0;
-	}
-	l->lock.waiters = l->waiter_base;
-}
-
-/* Removes a waiter. The shorter side of the queue moves. */
 static void remove_waiter(struct lock_entry *l, uint32_t position)
 {
-	struct lock *lock = &l->lock;
+	struct gapped_array waiters = waiters_get(l);
 
-	CHECK(position < lock->waiter_count);
-	lock->waiter_count--;
-	if (position < lock->waiter_count / 2) {
-		memmove(lock->waiters + 1, lock->waiters, position * sizeof(lock->waiters[0]));
-		lock->waiters++;
-	} else {
-		memmove(lock->waiters + position, lock->waiters + position + 1,
-			(lock->waiter_count - position) * sizeof(lock->waiters[0]));
-	}
-	shrink_queue(l);
+	gapped_remove(&waiters, position);
+	waiters_set(l, &waiters);
 }
 
-static void finish_holder_drops(struct lock_entry *l, const struct pending_drops *gaps)
+/* Removes several dropped holders in one pass. */
+static void sweep_holders(struct lock_entry *l, const struct pending_drops *drops)
 {
-	struct lock *lock = &l->lock;
-	uint32_t to = gaps->first_hold;
+	struct gapped_array holders = holders_get(l);
+	struct lock_holder *rest = lock_holder_at(&l->lock, drops->first_hold);
+	uint32_t kept = 0;
 
-	if (gaps->holds == 1)
-		remove_holder(l, gaps->first_hold);
-	if (gaps->holds <= 1)
-		return;
-	for (uint32_t i = to; i < lock->holder_count; i++)
-		if (lock->holders[i].session.n != 0)
-			lock->holders[to++] = lock->holders[i];
-	CHECK(lock->holder_count - to == gaps->holds);
-	lock->holder_count = to;
-	shrink_holders(l);
+	gapped_close_from(&holders, drops->first_hold);
+	for (uint32_t i = 0; i < holders.count - drops->first_hold; i++)
+		if (rest[i].session.n != 0)
+			rest[kept++] = rest[i];
+	CHECK(drops->first_hold + kept + drops->holds == holders.count);
+	gapped_truncate(&holders, holders.count - drops->holds);
+	holders_set(l, &holders);
+	if (holders.count == 0)
+		l->lock.mode = LOCK_FREE;
+}
+
+static void sweep_waiters(struct lock_entry *l, const struct pending_drops *drops)
+{
+	struct gapped_array waiters = waiters_get(l);
+	struct lock_waiter *rest = lock_waiter_at(&l->lock, drops->first);
+	const uint32_t span = drops->last - drops->first + 1;
+	uint32_t kept = 0;
+
+	CHECK(drops->last < waiters.count);
+	gapped_close_from(&waiters, drops->first);
+	for (uint32_t i = 0; i < span; i++)
+		if (rest[i].mode != LOCK_FREE)
+			rest[kept++] = rest[i];
+	memmove(rest + kept, rest + span, (waiters.count - drops->last - 1) * sizeof(rest[0]));
+	gapped_truncate(&waiters, waiters.count - drops->count);
+	waiters_set(l, &waiters);
 }
 
 static uint32_t closing_steps(uint32_t gaps, uint32_t first, uint32_t count)
@@ -266,24 +235,18 @@ static uint32_t closing_steps(uint32_t gaps, uint32_t first, uint32_t count)
 
 void lock_finish_drops(struct cell *c, struct lock_entry *l, struct pending_drops *gaps)
 {
-	struct lock *lock = &l->lock;
-	uint32_t to = gaps->first;
+	const struct lock *lock = &l->lock;
 
 	c->steps_left -= closing_steps(gaps->holds, gaps->first_hold, lock->holder_count) +
 			 closing_steps(gaps->count, gaps->first, lock->waiter_count);
-	finish_holder_drops(l, gaps);
-	if (gaps->count == 1) {
+	if (gaps->holds == 1)
+		remove_holder(l, gaps->first_hold);
+	else if (gaps->holds > 1)
+		sweep_holders(l, gaps);
+	if (gaps->count == 1)
 		remove_waiter(l, gaps->first);
-	} else if (gaps->count > 1) {
-		CHECK(gaps->last < lock->waiter_count);
-		for (uint32_t i = gaps->first; i < gaps->last; i++)
-			if (lock->waiters[i].mode != LOCK_FREE)
-				lock->waiters[to++] = lock->waiters[i];
-		memmove(lock->waiters + to, lock->waiters + gaps->last + 1,
-			(lock->waiter_count - gaps->last - 1) * sizeof(lock->waiters[0]));
-		lock->waiter_count -= gaps->count;
-		shrink_queue(l);
-	}
+	else if (gaps->count > 1)
+		sweep_waiters(l, gaps);
 	*gaps = (struct pending_drops){0};
 }
 
@@ -309,11 +272,13 @@ struct lock_entry *lock_ensure(struct cell *c, struct node_entry *n)
 void lock_entry_free(struct lock_entry *l)
 {
 	for (uint32_t i = 0; i < l->lock.holder_count; i++)
-		owner_free(l, &l->lock.holders[i].owner);
+		owner_free(l, &lock_holder_at(&l->lock, i)->owner);
 	for (uint32_t i = 0; i < l->lock.waiter_count; i++)
-		owner_free(l, &l->lock.waiters[i].owner);
+		owner_free(l, &lock_waiter_at(&l->lock, i)->owner);
 	free(l->holder_base);
 	free(l->waiter_base);
+	free(l->lock.holder_gaps);
+	free(l->lock.waiter_gaps);
 	free(l->used);
 	free(l);
 }
@@ -378,7 +343,7 @@ static const struct lock_holder *hold(struct cell *c, struct node_entry *n, stru
 	l->row.added_bytes += sizeof(h) + owner.size;
 	lock_user_hold(c, user, h.grant);
 	user->ticket = (struct revision){0};
-	return &lock->holders[lock->holder_count - 1];
+	return lock_holder_at(lock, lock->holder_count - 1);
 }
 
 const struct lock_holder *lock_grant(struct cell *c, struct node_entry *n,
@@ -475,8 +440,8 @@ void lock_drop_holder(struct cell *c, struct node_entry *n, uint32_t position, b
 	struct lock *lock = n->node.lock;
 
 	CHECK(position < lock->holder_count);
-	end_hold(c, lock, &lock->holders[position], failed, why);
-	owner_free(lock_of(n), &lock->holders[position].owner);
+	end_hold(c, lock, lock_holder_at(lock, position), failed, why);
+	owner_free(lock_of(n), &lock_holder_at(lock, position)->owner);
 	remove_holder(lock_of(n), position);
 }
 
@@ -486,9 +451,9 @@ void lock_drop_holder_later(struct cell *c, struct node_entry *n, uint32_t posit
 	struct lock *lock = n->node.lock;
 
 	CHECK(position < lock->holder_count);
-	end_hold(c, lock, &lock->holders[position], failed, why);
-	owner_free(lock_of(n), &lock->holders[position].owner);
-	lock->holders[position].session.n = 0;
+	end_hold(c, lock, lock_holder_at(lock, position), failed, why);
+	owner_free(lock_of(n), &lock_holder_at(lock, position)->owner);
+	lock_holder_at(lock, position)->session.n = 0;
 	if (gaps->holds == 0 || position < gaps->first_hold)
 		gaps->first_hold = position;
 	gaps->holds++;
@@ -518,8 +483,8 @@ void lock_drop_waiter(struct cell *c, struct node_entry *n, uint32_t position, e
 	struct lock_entry *l = lock_of(n);
 
 	CHECK(position < l->lock.waiter_count);
-	end_wait(c, &l->lock, &l->lock.waiters[position], why);
-	owner_free(l, &l->lock.waiters[position].owner);
+	end_wait(c, &l->lock, lock_waiter_at(&l->lock, position), why);
+	owner_free(l, &lock_waiter_at(&l->lock, position)->owner);
 	remove_waiter(l, position);
 }
 
@@ -529,9 +494,9 @@ void lock_drop_waiter_later(struct cell *c, struct node_entry *n, uint32_t posit
 	struct lock *lock = n->node.lock;
 
 	CHECK(position < lock->waiter_count);
-	end_wait(c, lock, &lock->waiters[position], why);
-	owner_free(lock_of(n), &lock->waiters[position].owner);
-	lock->waiters[position].mode = LOCK_FREE;
+	end_wait(c, lock, lock_waiter_at(lock, position), why);
+	owner_free(lock_of(n), &lock_waiter_at(lock, position)->owner);
+	lock_waiter_at(lock, position)->mode = LOCK_FREE;
 	if (gaps->count == 0 || position < gaps->first)
 		gaps->first = position;
 	if (gaps->count == 0 || position > gaps->last)
@@ -555,7 +520,7 @@ void lock_end_delay(struct cell *c, struct node_entry *n)
 void lock_set_absent(struct cell *c, struct node_entry *n, uint32_t position, bool is_absent)
 {
 	struct lock *lock = n->node.lock;
-	struct lock_waiter *w = &lock->waiters[position];
+	struct lock_waiter *w = lock_waiter_at(lock, position);
 
 	digest_subtract(&c->digest, digest_of_waiter(lock->instance, w));
 	lock->absent_count -= w->is_absent;
@@ -568,7 +533,7 @@ void lock_recall_grant(struct cell *c, struct lock_user *user)
 {
 	struct lock_entry *l = lock_of(user->node);
 	const uint32_t at = lock_holder_position(&l->lock, user->grant);
-	struct lock_holder *h = &l->lock.holders[at];
+	struct lock_holder *h = lock_holder_at(&l->lock, at);
 	/* The entry that queued the claim gave it both its number and its ticket. */
 	const struct lock_waiter w = {
 		.session = user->session,
@@ -583,7 +548,7 @@ void lock_recall_grant(struct cell *c, struct lock_user *user)
 	CHECK(user->of_claim && l->lock.waiter_count < CELL_WAITERS_MAX);
 	report_hold_end(c, &l->lock, user, h, ERROR_DEADLINE_EXCEEDED)->ticket = w.ticket;
 	lock_user_unhold(c, user, w.ticket);
-	insert_waiter(l, &w);
+	put_waiter(l, lock_waiters_before(&l->lock, w.ticket), &w);
 	digest_add(&c->digest, digest_of_waiter(l->lock.instance, &w));
 	l->row.added_bytes += sizeof(w) + w.owner.size;
 	owner_free(l, &h->owner);
@@ -593,7 +558,7 @@ void lock_recall_grant(struct cell *c, struct lock_user *user)
 static void grant_waiter(struct cell *c, struct node_entry *n, uint32_t position)
 {
 	struct lock_entry *l = lock_of(n);
-	struct lock_waiter w = l->lock.waiters[position];
+	struct lock_waiter w = *lock_waiter_at(&l->lock, position);
 	struct lock_user *user = lock_user_find(c, w.session, l->lock.instance, w.handle);
 	const struct lock_holder *h;
 	struct effect *f;
@@ -623,9 +588,9 @@ uint32_t lock_next_grant(const struct lock *l)
 
 	if (l->mode == LOCK_EXCLUSIVE || !lock_has_present_waiters(l))
 		return l->waiter_count;
-	while (l->waiters[at].is_absent)
+	while (lock_waiter_at(l, at)->is_absent)
 		at++;
-	return lock_admits(l, l->waiters[at].mode) ? at : l->waiter_count;
+	return lock_admits(l, lock_waiter_at(l, at)->mode) ? at : l->waiter_count;
 }
 
 bool lock_has_grants_left(const struct cell *c, const struct node_entry *n)
@@ -645,7 +610,8 @@ void lock_settle(struct cell *c, struct node_entry *n)
 		const uint32_t at = lock_next_grant(&l->lock);
 
 		/* No grant follows the end of its session. */
-		if (cell_has_unfinished(c) && cell_session(c, l->lock.waiters[at].session)->ended)
+		if (cell_has_unfinished(c) &&
+		    cell_session(c, lock_waiter_at(&l->lock, at)->session)->ended)
 			lock_drop_waiter(c, n, at, ERROR_SESSION_EXPIRED);
 		else
 			grant_waiter(c, n, at);

@@ -27,7 +27,7 @@ static void result_set_lock_user(struct result *r, const struct lock *l,
 	}
 	at = lock_holder_position(l, user->grant);
 	CHECK(at < l->holder_count);
-	result_set_grant(r, l, &l->holders[at]);
+	result_set_grant(r, l, lock_holder_at(l, at));
 }
 
 static int64_t clamp_delay(int64_t delay_ns)
@@ -213,7 +213,7 @@ enum error apply_revoke(struct cell *c, const struct entry *e, struct result *r)
 	at = l == NULL ? UINT32_MAX : lock_holder_position(l, e->revoke.grant);
 	if (at == UINT32_MAX)
 		return ERROR_NOT_FOUND;
-	hold = hold_describe(c, l, &l->holders[at], NULL);
+	hold = hold_describe(c, l, lock_holder_at(l, at), NULL);
 	hold.reason = e->revoke.reason;
 	history_add(c, &n->node, &hold, HOLD_REVOKED);
 	lock_drop_holder(c, n, at, true, ERROR_LOCK_LOST);
@@ -237,5 +237,5 @@ struct session_id cell_grant_session(const struct cell *c, uint64_t instance, st
 	struct lock_entry *l = lock_find(c, instance);
 	uint32_t at = l != NULL ? lock_holder_position(&l->lock, grant) : UINT32_MAX;
 
-	return at != UINT32_MAX ? l->lock.holders[at].session : (struct session_id){0};
+	return at != UINT32_MAX ? lock_holder_at(&l->lock, at)->session : (struct session_id){0};
 }

@@ -117,7 +117,7 @@ const struct lock_holder *cell_holder(const struct cell *c, uint64_t instance,
 	l = user->node->node.lock;
 	at = lock_holder_position(l, user->grant);
 	CHECK(at < l->holder_count);
-	return &l->holders[at];
+	return lock_holder_at(l, at);
 }
 
 const struct lock_waiter *cell_waiter(const struct cell *c, uint64_t instance,
@@ -132,5 +132,5 @@ const struct lock_waiter *cell_waiter(const struct cell *c, uint64_t instance,
 	l = user->node->node.lock;
 	at = lock_waiter_position(l, user->ticket);
 	CHECK(at < l->waiter_count);
-	return &l->waiters[at];
+	return lock_waiter_at(l, at);
 }

@@ -40,7 +40,7 @@ bool lock_is_idle(const struct lock *l);
 void lock_set_compact(struct node_entry *n, const struct lock *idle);
 /* Replaces an idle lock whose row is clean by its compact form. lock_ensure() reverses this. */
 void lock_compact(struct cell *c, struct node_entry *n);
-/* Returns the node's lock with all its fields, valid until the next call. */
+/* Returns the node's lock with all its fields and without gaps, valid until the next call. */
 const struct lock *lock_for_row(const struct cell *c, const struct node *n);
 
 /* ---- lock.c -------------------------------------------------------------------------------- */
@@ -96,8 +96,8 @@ void lock_enqueue(struct cell *c, struct node_entry *n, const struct lock_reques
 void lock_drop_holder(struct cell *c, struct node_entry *n, uint32_t position, bool failed,
 		      enum error why);
 void lock_drop_waiter(struct cell *c, struct node_entry *n, uint32_t position, enum error why);
-/* Do the same for many waiters and holders of one lock: each leaves a gap, and the others move
- * once, when the gaps are closed. Until then every ticket and every grant keeps its position. */
+/* Do the same for many waiters and holders of one lock: each is only marked, and the others move
+ * once, in lock_finish_drops(). Until then every ticket and every grant keeps its position. */
 struct pending_drops {
 	uint32_t count, first, last; /* waiters; all zero: none */
 	uint32_t holds, first_hold;  /* holders; likewise */
@@ -128,6 +128,7 @@ uint32_t lock_holder_position(const struct lock *l, struct grant grant);
 uint32_t lock_waiter_position(const struct lock *l, struct revision ticket);
 
 /* Change the arrays alone; load.c and multi.c use them too. */
+void lock_close_gaps(struct lock_entry *l);
 /* These two copy the text of the owner. */
 void lock_put_holder(struct lock_entry *l, uint32_t position, const struct lock_holder *h);
 void lock_append_waiter(struct lock_entry *l, const struct lock_waiter *w);

@@ -1,6 +1,7 @@
 cell_lib = static_library('cell',
   files(
     'acl.c', 'cell.c', 'circles.c', 'compact_locks.c', 'delay_marks.c', 'digest.c', 'dirty.c',
+    'gaps.c',
     'history.c', 'history_crowds.c', 'history_find.c', 'history_holds.c', 'history_pages.c',
     'history_search.c', 'history_series.c', 'history_shares.c', 'index.c', 'invariants.c',
     'lineage_marks.c', 'load.c', 'load_children.c', 'lock.c', 'lock_ops.c', 'lock_users.c',

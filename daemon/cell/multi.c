@@ -228,7 +228,7 @@ static enum error do_release(struct multi *m, const struct multi_op *op, struct 
 		return ERROR_NOT_HELD;
 	step->lock = *lock;
 	step->position = lock_holder_position(lock, user->grant);
-	step->holder = lock->holders[step->position];
+	step->holder = *lock_holder_at(lock, step->position);
 	step->holder.owner = owned_copy(step->holder.owner);
 	step->past = hold_describe(m->c, lock, &step->holder, NULL);
 	lock_drop_holder(m->c, n, step->position, false, ERROR_OK);

@@ -234,7 +234,7 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 static bool held_by_another(const struct lock *l, struct session_id session)
 {
 	for (uint32_t i = 0; i < l->holder_count; i++)
-		if (session.n == 0 || l->holders[i].session.n != session.n)
+		if (session.n == 0 || lock_holder_at(l, i)->session.n != session.n)
 			return true;
 	return false;
 }

@@ -253,7 +253,7 @@ static void drop_hold(struct cell *c, const struct lock_user *user, enum session
 	struct node_entry *n = user->node;
 	const struct lock *l = n->node.lock;
 	const uint32_t at = lock_holder_position(l, user->grant);
-	struct past_hold hold = hold_describe(c, l, &l->holders[at], gaps);
+	struct past_hold hold = hold_describe(c, l, lock_holder_at(l, at), gaps);
 
 	history_add(c, &n->node, &hold, end);
 	lock_drop_holder_later(c, n, at, starts_lock_delay(reason), ERROR_SESSION_EXPIRED, gaps);

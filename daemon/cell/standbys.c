@@ -46,7 +46,7 @@ uint32_t cell_standby_count(const struct cell *c, const struct node *n, uint32_t
 	if (l->waiter_count == 0 || cell_is_election(c, n))
 		return l->waiter_count;
 	for (uint32_t i = 0; i < l->waiter_count && i < STANDBYS_CHECKED_MAX; i++, ++*steps) {
-		if (!l->waiters[i].probe && !is_latch(c, l, l->waiters[i].handle))
+		if (!lock_waiter_at(l, i)->probe && !is_latch(c, l, lock_waiter_at(l, i)->handle))
 			return i;
 	}
 	return l->waiter_count;

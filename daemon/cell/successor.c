@@ -37,13 +37,13 @@ static void end_holds_and_waits(struct cell *c)
 			continue;
 		revision_advance(c);
 		for (uint32_t i = 0; i < l->lock.holder_count; i++) {
-			if (!is_claim(c, &l->lock.holders[i]))
+			if (!is_claim(c, lock_holder_at(&l->lock, i)))
 				history_note(c, n, i, HOLD_RESTORED);
 		}
 		while (l->lock.waiter_count > 0)
 			lock_drop_waiter(c, n, l->lock.waiter_count - 1, ERROR_SESSION_EXPIRED);
 		for (uint32_t i = 0; i < l->lock.holder_count; i++) {
-			if (!is_claim(c, &l->lock.holders[i]))
+			if (!is_claim(c, lock_holder_at(&l->lock, i)))
 				lock_drop_holder_later(c, n, i, true, ERROR_SESSION_EXPIRED, &gaps);
 		}
 		lock_finish_drops(c, l, &gaps);

@@ -103,7 +103,7 @@ static void crowd_of_claims_passed_over(struct host *h)
 		put_claim(h, path, i, LOCK_EXCLUSIVE, CLAIM_LIFE_MAX_MS);
 	l = cell_node_at(h->cell, path)->lock;
 	for (uint32_t i = 0; i < l->waiter_count; i++) {
-		const uint64_t claim = l->waiters[i].session.n;
+		const uint64_t claim = lock_waiter_at(l, i)->session.n;
 
 		host_put(h, (struct entry){.kind = ENTRY_CLAIM_CLOCK,
 					   .guard_epoch = cell_meta(h->cell)->epoch,

@@ -43,7 +43,7 @@ static void renew(struct cell *c, const struct lock_user *user, const struct cla
 	r->created = collects;
 	r->ticket = user->ticket;
 	if (user->holds)
-		result_set_grant(r, l, &l->holders[lock_holder_position(l, user->grant)]);
+		result_set_grant(r, l, lock_holder_at(l, lock_holder_position(l, user->grant)));
 }
 
 /* ---- claiming and extending ---------------------------------------------------------------- */
@@ -54,9 +54,9 @@ static enum error claim_again(struct cell *c, const struct lock_user *user,
 	const struct lock *l = user->node->node.lock;
 	const uint32_t at = user->holds ? 0 : lock_waiter_position(l, user->ticket);
 
-	if (change->mode != (user->holds ? l->mode : l->waiters[at].mode))
+	if (change->mode != (user->holds ? l->mode : lock_waiter_at(l, at)->mode))
 		return ERROR_ALREADY_HELD;
-	if (!user->holds && l->waiters[at].is_absent) {
+	if (!user->holds && lock_waiter_at(l, at)->is_absent) {
 		lock_set_absent(c, user->node, at, false);
 		lock_settle(c, user->node);
 	}

@@ -240,8 +240,8 @@ const struct session *cell_claim_uncollected_at(const struct cell *c, const stru
 	if (l == NULL || position >= l->holder_count + l->waiter_count)
 		return NULL;
 	s = cell_session(c, position < l->holder_count
-				    ? l->holders[position].session
-				    : l->waiters[position - l->holder_count].session);
+				    ? lock_holder_at(l, position)->session
+				    : lock_waiter_at(l, position - l->holder_count)->session);
 	return s->claim != NULL && !s->claim->collected ? s : NULL;
 }
 

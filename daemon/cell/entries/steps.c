@@ -23,7 +23,7 @@ static void add_grants(const struct lock *l, struct entry_steps *steps)
 	uint32_t count = l->waiter_count > 0;
 
 	while (count < l->waiter_count && steps->divisible + count < CELL_BATCH_MAX &&
-	       l->waiters[0].mode == LOCK_SHARED && l->waiters[count].mode == LOCK_SHARED)
+	       l->waiters[0].mode == LOCK_SHARED && lock_waiter_at(l, count)->mode == LOCK_SHARED)
 		count++;
 	steps->divisible += count;
 	steps->fixed += moving_steps(l->absent_count);

@@ -55,13 +55,15 @@ static bool lock_is_of_children(const struct cell *c, const struct node *n)
 	const struct lock *l = n->lock;
 
 	for (uint32_t i = 0; i < l->holder_count; i++) {
-		if (!stands_for_child(c, n, l->holders[i].session, l->holders[i].handle) ||
-		    l->holders[i].lock_delay_ns != 0)
+		if (!stands_for_child(c, n, lock_holder_at(l, i)->session,
+				      lock_holder_at(l, i)->handle) ||
+		    lock_holder_at(l, i)->lock_delay_ns != 0)
 			return false;
 	}
 	for (uint32_t i = 0; i < l->waiter_count; i++) {
-		if (!stands_for_child(c, n, l->waiters[i].session, l->waiters[i].handle) ||
-		    l->waiters[i].lock_delay_ns != 0 || l->waiters[i].wait_ns != 0)
+		if (!stands_for_child(c, n, lock_waiter_at(l, i)->session,
+				      lock_waiter_at(l, i)->handle) ||
+		    lock_waiter_at(l, i)->lock_delay_ns != 0 || lock_waiter_at(l, i)->wait_ns != 0)
 			return false;
 	}
 	return !lock_delayed(l);

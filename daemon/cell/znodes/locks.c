@@ -58,7 +58,7 @@ bool znode_lock_leave(struct cell *c, struct node_entry *parent, const struct no
 		return false;
 	if (user->holds) {
 		const uint32_t at = lock_holder_position(l, user->grant);
-		struct past_hold hold = hold_describe(c, l, &l->holders[at], gaps);
+		struct past_hold hold = hold_describe(c, l, lock_holder_at(l, at), gaps);
 
 		history_add(c, &parent->node, &hold, end);
 		lock_drop_holder_later(c, parent, at, false, ERROR_OK, gaps);

@@ -60,9 +60,9 @@ static void report_up_to_open_call(struct master *m, const struct lock *l)
 	for (uint32_t i = 0, count = 0; i < l->waiter_count && count < CLAIM_ABSENT_MAX; i++) {
 		struct claim_waiter *w;
 
-		if (l->waiters[i].is_absent)
+		if (lock_waiter_at(l, i)->is_absent)
 			continue;
-		w = claim_waiter_find(&m->claims.waiters, l->waiters[i].session);
+		w = claim_waiter_find(&m->claims.waiters, lock_waiter_at(l, i)->session);
 		if (w == NULL || w->left_ns == TIME_NEVER)
 			return;
 		report(m, w);

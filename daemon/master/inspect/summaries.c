@@ -93,12 +93,12 @@ static void take_lock(struct hold_search *query, const struct node *n)
 	row->locks++;
 	row->holders += l->holder_count;
 	for (uint32_t i = 0; i < l->holder_count; i++)
-		count_hold(s, row, l->holders[i].since_unix_ms, s->in->at->wall_unix_ms);
+		count_hold(s, row, lock_holder_at(l, i)->since_unix_ms, s->in->at->wall_unix_ms);
 	if (standbys > 0)
 		count_waiters(s, row, standbys, l->waiters[0].since_unix_ms, true);
 	if (standbys < l->waiter_count)
 		count_waiters(s, row, l->waiter_count - standbys,
-			      l->waiters[standbys].since_unix_ms, false);
+			      lock_waiter_at(l, standbys)->since_unix_ms, false);
 	if (row->kind == WIRE_KIND_KEYS && l->waiter_count > 0) {
 		row->key = path;
 		query->work += path.size / 4;

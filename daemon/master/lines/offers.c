@@ -127,9 +127,9 @@ static const struct lock_holder *older_before(struct master *m, const struct mom
 	if (w->is_try || l->kept_for_older != NULL || !node_is_locked(n))
 		return NULL;
 	next = m->session_now_ns < l->passed_until_ns ? lock_holders_until(n->lock, l->passed) : 0;
-	return next < n->lock->holder_count && n->lock->holders[next].since_unix_ms <=
+	return next < n->lock->holder_count && lock_holder_at(n->lock, next)->since_unix_ms <=
 						       line_waiter_since_unix_ms(m, at, w)
-		       ? &n->lock->holders[next]
+		       ? lock_holder_at(n->lock, next)
 		       : NULL;
 }
 

@@ -54,7 +54,8 @@ void lock_waits_load(struct master *m)
 	while ((n = cell_used_lock_after(m->cell, n == NULL ? BYTES_NONE : n->path, true)) !=
 	       NULL) {
 		for (uint32_t i = 0; i < n->lock->waiter_count; i++)
-			wait_count(m, n->instance, &n->lock->waiters[i], m->config.started_ns);
+			wait_count(m, n->instance, lock_waiter_at(n->lock, i),
+				   m->config.started_ns);
 	}
 }
 

@@ -87,7 +87,8 @@ static bool is_blocked(const struct cell *c, const struct session_lock *at)
 		return false;
 	l = at->node->lock;
 	return !cell_waiter_is_passive(c, l,
-				       &l->waiters[session_lock_position(at) - l->holder_count]);
+				       lock_waiter_at(l,
+						      session_lock_position(at) - l->holder_count));
 }
 
 static const struct node *awaited_lock(struct master *m, struct viewer *v, struct session_id id,

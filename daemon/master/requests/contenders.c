@@ -31,8 +31,9 @@ static bool is_behind(const struct lock *lock, uint32_t position, const struct m
 
 	if (position >= lock->holder_count)
 		return mark->in_queue == 0 ||
-		       lock->waiters[position - lock->holder_count].ticket.n > mark->revision;
-	grant = lock->holders[position].grant;
+		       lock_waiter_at(lock, position - lock->holder_count)->ticket.n >
+			       mark->revision;
+	grant = lock_holder_at(lock, position)->grant;
 	return mark->in_queue == 0 &&
 	       (grant.revision.n != mark->revision ? grant.revision.n > mark->revision
 						   : grant.index > mark->index);
@@ -95,14 +96,14 @@ struct wire_lock_party lock_party_at(struct master *m, const struct lock *lock, 
 	struct wire_lock_party p;
 
 	if (position < lock->holder_count) {
-		const struct lock_holder *h = &lock->holders[position];
+		const struct lock_holder *h = lock_holder_at(lock, position);
 
 		p = party_of(m, h->session, h->handle, lock->mode);
 		p.owner = h->owner;
 		p.since_unix_ms = h->since_unix_ms;
 		p.fencing_token = lock->period.n;
 	} else {
-		const struct lock_waiter *w = &lock->waiters[position - lock->holder_count];
+		const struct lock_waiter *w = lock_waiter_at(lock, position - lock->holder_count);
 
 		p = party_of(m, w->session, w->handle, w->mode);
 		p.owner = w->owner;
@@ -135,8 +136,8 @@ bool contenders_page(struct master *m, struct inbound *in, const struct lock *lo
 		page.holder_count += position < lock->holder_count;
 	}
 	if (position < end && position <= lock->holder_count)
-		page.next = mark_write(m, lock->holders[position - 1].grant.revision.n,
-				       lock->holders[position - 1].grant.index, false);
+		page.next = mark_write(m, lock_holder_at(lock, position - 1)->grant.revision.n,
+				       lock_holder_at(lock, position - 1)->grant.index, false);
 	else if (position < end)
 		page.next = mark_write(m, parties[page.count - 1].ticket, 0, true);
 	*ret_page = page;

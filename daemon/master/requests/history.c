@@ -38,7 +38,7 @@ static void add_running(struct master *m, const struct lock *l, const struct his
 	if (l->waiter_count > 0 && l->waiters[0].since_unix_ms < now_unix_ms)
 		running.longest_wait_ms = now_unix_ms - l->waiters[0].since_unix_ms;
 	for (uint32_t i = l->holder_count; i > 0; i--) {
-		if (l->holders[i - 1].since_unix_ms > q->until_unix_ms)
+		if (lock_holder_at(l, i - 1)->since_unix_ms > q->until_unix_ms)
 			continue;
 		if (out->history.count == RUNNING_MAX) {
 			out->history.more_running++;

@@ -102,7 +102,7 @@ static void take_lock(struct hold_search *query, const struct node *n)
 
 	query->work += n->lock->holder_count / 8;
 	for (uint32_t i = n->lock->holder_count; i > 0; i--) {
-		const int64_t since_unix_ms = n->lock->holders[i - 1].since_unix_ms;
+		const int64_t since_unix_ms = lock_holder_at(n->lock, i - 1)->since_unix_ms;
 
 		if (since_unix_ms > query->until_unix_ms)
 			continue;

@@ -72,7 +72,7 @@ static bool batch_propose(struct master *m, const struct moment *at, struct revo
 							    CELL_REASON_MAX_BYTES));
 	for (uint32_t i = lock_holders_until(l, v->last);
 	     i < l->holder_count && count < REVOKED_AT_ONCE; i++) {
-		const struct lock_holder *h = &l->holders[i];
+		const struct lock_holder *h = lock_holder_at(l, i);
 
 		if ((v->session.n != 0 && h->session.n != v->session.n) ||
 		    h->grant.revision.n > v->granted_until)

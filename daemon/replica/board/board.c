@@ -108,7 +108,7 @@ static bool survey(struct board *b, const struct cell *cell)
 static enum weight weigh(const struct cell *cell, const struct lock *l)
 {
 	for (uint32_t i = 0; i < l->waiter_count && i < BOARD_WAITERS_SHOWN; i++) {
-		const struct session *s = cell_session(cell, l->waiters[i].session);
+		const struct session *s = cell_session(cell, lock_waiter_at(l, i)->session);
 
 		if (s != NULL && (s->lock_count > 1 || s->within.n != 0))
 			return TANGLED;

@@ -73,18 +73,18 @@ bool cycle_search_add(struct cycle_search *s, const struct cell *cell, const str
 		s->parties = mem_realloc_array(s->parties, s->party_room, sizeof(p));
 	}
 	for (uint32_t i = 0; i < l->holder_count; i++) {
-		p.session = l->holders[i].session;
-		p.since = l->holders[i].grant;
-		p.since_unix_ms = l->holders[i].since_unix_ms;
+		p.session = lock_holder_at(l, i)->session;
+		p.since = lock_holder_at(l, i)->grant;
+		p.since_unix_ms = lock_holder_at(l, i)->since_unix_ms;
 		s->parties[s->party_count++] = p;
 	}
 	p.holds = false;
 	for (uint32_t i = 0; i < l->waiter_count; i++) {
-		p.session = l->waiters[i].session;
-		p.since.revision = l->waiters[i].ticket;
-		p.since_unix_ms = l->waiters[i].since_unix_ms;
-		p.exclusive = l->waiters[i].mode == LOCK_EXCLUSIVE;
-		if (!cell_waiter_is_passive(cell, l, &l->waiters[i]))
+		p.session = lock_waiter_at(l, i)->session;
+		p.since.revision = lock_waiter_at(l, i)->ticket;
+		p.since_unix_ms = lock_waiter_at(l, i)->since_unix_ms;
+		p.exclusive = lock_waiter_at(l, i)->mode == LOCK_EXCLUSIVE;
+		if (!cell_waiter_is_passive(cell, l, lock_waiter_at(l, i)))
 			s->parties[s->party_count++] = p;
 	}
 	if (s->party_count > first)
@@ -140,23 +140,18 @@ static void search_begin(struct cycle_search *s)
 
 /* ---- a cycle is compared with the cell ------------------------------------------------------ */
 
-static int ticket_compare(const void *key, const void *element)
-{
-	const uint64_t a = ((const struct party *)key)->since.revision.n;
-	const uint64_t b = ((const struct lock_waiter *)element)->ticket.n;
-
-	return a < b ? -1 : a > b;
-}
-
 /* Returns NULL if the party waits no more. */
 static const struct lock_waiter *waiter_now(const struct cell *cell, const struct party *p)
 {
 	const struct node *n = cell_node(cell, p->instance);
+	const struct lock_waiter *w;
+	uint32_t at;
 
-	if (n == NULL || n->lock == NULL || n->lock->waiter_count == 0)
+	if (n == NULL || n->lock == NULL)
 		return NULL;
-	return bsearch(p, n->lock->waiters, n->lock->waiter_count, sizeof(struct lock_waiter),
-		       ticket_compare);
+	at = lock_waiters_before(n->lock, p->since.revision);
+	w = at < n->lock->waiter_count ? lock_waiter_at(n->lock, at) : NULL;
+	return w != NULL && w->ticket.n == p->since.revision.n ? w : NULL;
 }
 
 /* Returns whether a session of the cycle still waits for the next one. */
@@ -190,7 +185,7 @@ static void note_owner(const struct cycle_search *s, const struct cell *cell, ui
 	if (p != NULL && p->holds && cell_grant_session(cell, p->instance, p->since).n != 0) {
 		const struct lock *l = cell_node(cell, p->instance)->lock;
 
-		owner = l->holders[lock_holders_until(l, p->since) - 1].owner;
+		owner = lock_holder_at(l, lock_holders_until(l, p->since) - 1)->owner;
 	}
 	if (link->owner_size > 0 || owner.size == 0 || owner.size > sizeof(link->owner))
 		return;

@@ -77,7 +77,7 @@ bool board_add_full_path(struct buffer *b, const struct cell *cell, const struct
 static bool holds(const struct lock *l, struct session_id session)
 {
 	for (uint32_t i = 0; i < l->holder_count && i < BOARD_HOLDERS_SHOWN; i++) {
-		if (l->holders[i].session.n == session.n)
+		if (lock_holder_at(l, i)->session.n == session.n)
 			return true;
 	}
 	return false;
@@ -110,16 +110,16 @@ static bool add_holds(struct buffer *b, const struct cell *cell, struct session_
 /* Returns whether the session of a waiter holds the lock, or is further ahead in its queue. */
 static bool is_second(const struct cell *cell, const struct lock *l, uint32_t position)
 {
-	const struct session *s = cell_session(cell, l->waiters[position].session);
+	const struct session *s = cell_session(cell, lock_waiter_at(l, position)->session);
 
 	if (s == NULL || s->lock_count < 2)
 		return false;
 	for (uint32_t i = 0; i < position; i++) {
-		if (l->waiters[i].session.n == s->id.n && !l->waiters[i].probe)
+		if (lock_waiter_at(l, i)->session.n == s->id.n && !lock_waiter_at(l, i)->probe)
 			return true;
 	}
 	for (uint32_t i = 0; i < l->holder_count; i++) {
-		if (l->holders[i].session.n == s->id.n)
+		if (lock_holder_at(l, i)->session.n == s->id.n)
 			return true;
 	}
 	return false;
@@ -129,7 +129,7 @@ static bool is_second(const struct cell *cell, const struct lock *l, uint32_t po
 static bool add_wait(struct buffer *b, const struct cell *cell, const struct lock *l,
 		     uint32_t position)
 {
-	const struct lock_waiter *w = &l->waiters[position];
+	const struct lock_waiter *w = lock_waiter_at(l, position);
 	uint64_t around[CELL_WITHIN_MAX];
 	const uint32_t count = cell_sessions_around(cell, w->session, around);
 	bool fits = json_add(b, ",\"second\":%s,\"within\":[",
@@ -161,13 +161,13 @@ static bool add_lock(struct buffer *b, const struct cell *cell, const struct nod
 
 	for (uint32_t i = f.first; fits && i < l->holder_count && i - f.first < f.holders; i++) {
 		fits = json_add(b, i > f.first ? "," : "") &&
-		       board_add_session(b, cell, l->holders[i].session) &&
-		       board_add_owner(b, l->holders[i].owner) &&
-		       json_add(b, ",\"since\":%" PRId64 "}", l->holders[i].since_unix_ms);
+		       board_add_session(b, cell, lock_holder_at(l, i)->session) &&
+		       board_add_owner(b, lock_holder_at(l, i)->owner) &&
+		       json_add(b, ",\"since\":%" PRId64 "}", lock_holder_at(l, i)->since_unix_ms);
 	}
 	fits = fits && json_add(b, "],\"waiters\":[");
 	for (uint32_t i = f.first; fits && i < l->waiter_count && i - f.first < f.waiters; i++) {
-		const struct lock_waiter *w = &l->waiters[i];
+		const struct lock_waiter *w = lock_waiter_at(l, i);
 
 		fits = json_add(b, i > f.first ? "," : "") &&
 		       board_add_session(b, cell, w->session) && board_add_owner(b, w->owner) &&

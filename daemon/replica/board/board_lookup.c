@@ -148,9 +148,11 @@ static bool lock_matches(struct listing *l, const struct lock *lock, struct byte
 	bool found = has_words(l, path);
 
 	for (uint32_t i = 0; !found && i < lock->holder_count && i < BOARD_HOLDERS_SHOWN; i++)
-		found = party_matches(l, lock->holders[i].session, lock->holders[i].owner);
+		found = party_matches(l, lock_holder_at(lock, i)->session,
+				      lock_holder_at(lock, i)->owner);
 	for (uint32_t i = 0; !found && i < lock->waiter_count && i < BOARD_WAITERS_SHOWN; i++)
-		found = party_matches(l, lock->waiters[i].session, lock->waiters[i].owner);
+		found = party_matches(l, lock_waiter_at(lock, i)->session,
+				      lock_waiter_at(lock, i)->owner);
 	return found;
 }
 

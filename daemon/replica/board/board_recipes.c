@@ -169,7 +169,7 @@ static bool add_waiters(struct buffer *b, const struct cell *cell, const struct 
 	uint32_t shown = 0;
 
 	for (uint32_t i = 0; fits && i < users->holder_count && shown < WAITERS_SHOWN; i++) {
-		const struct lock_holder *h = &users->holders[i];
+		const struct lock_holder *h = lock_holder_at(users, i);
 		uint32_t k = 0;
 
 		while (k < u->taken && u->inside[k].n != h->session.n)

@@ -183,7 +183,7 @@ static uint32_t infer_waiters(const struct lock *users, const struct usage *u, u
 		slots_of[at - inside]++;
 	}
 	for (uint32_t i = 0; i < users->holder_count; i++) {
-		const struct lock_holder *h = &users->holders[i];
+		const struct lock_holder *h = lock_holder_at(users, i);
 		const uint64_t *at = bsearch(&h->session.n, inside, u->held, sizeof(*at),
 					     by_number);
 

@@ -60,7 +60,8 @@ static uint32_t visit_next_lock(struct wait_survey *s, const struct cell *cell, 
 	p->after_size = alias.size;
 	standbys = cell_standby_count(cell, n, &steps);
 	if (standbys < n->lock->waiter_count)
-		note_wait(s, n->path, now_unix_ms - n->lock->waiters[standbys].since_unix_ms);
+		note_wait(s, n->path,
+			  now_unix_ms - lock_waiter_at(n->lock, standbys)->since_unix_ms);
 	return steps;
 }
 

@@ -83,9 +83,9 @@ static int64_t longest_delay_ns(const struct cell *c)
 
 		longest_ns = time_later(longest_ns, l->delay_ns);
 		for (uint32_t i = 0; i < l->holder_count; i++)
-			longest_ns = time_later(longest_ns, l->holders[i].lock_delay_ns);
+			longest_ns = time_later(longest_ns, lock_holder_at(l, i)->lock_delay_ns);
 		for (uint32_t i = 0; i < l->waiter_count; i++)
-			longest_ns = time_later(longest_ns, l->waiters[i].lock_delay_ns);
+			longest_ns = time_later(longest_ns, lock_waiter_at(l, i)->lock_delay_ns);
 	}
 	return longest_ns;
 }

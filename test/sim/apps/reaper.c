@@ -125,7 +125,7 @@ static void holds_remember(struct sim_reaper *k, const struct cell *c)
 	for (const struct node *n = cell_used_lock_after(c, BYTES_NONE, false); n != NULL;
 	     n = cell_used_lock_after(c, n->path, false)) {
 		for (uint32_t i = 0; i < n->lock->holder_count; i++) {
-			const struct lock_holder *h = &n->lock->holders[i];
+			const struct lock_holder *h = lock_holder_at(n->lock, i);
 
 			CHECK(k->hold_count < HOLDS_MAX);
 			k->holds[k->hold_count++] = (struct known_hold){n->instance, h->session,

@@ -112,7 +112,7 @@ static void origin_lock(struct model_lock *l, const struct node *n)
 	l->mode = n->lock->mode;
 	/* Claims survive a restore, with their token. */
 	for (; l->held < n->lock->holder_count; l->held++) {
-		const struct lock_holder *h = &n->lock->holders[l->held];
+		const struct lock_holder *h = lock_holder_at(n->lock, l->held);
 
 		l->holders[l->held] = (struct model_party){.session = h->session,
 							   .handle = h->handle,

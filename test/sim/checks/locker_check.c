@@ -42,9 +42,9 @@ static void key_check(struct world *w, const struct cell *c, const struct outcom
 	for (uint32_t i = 0; i < holders; i++) {
 		const bool joins = before.is_shared && k->is_shared;
 
-		if (l->holders[i].grant.revision.n <= before.grant)
+		if (lock_holder_at(l, i)->grant.revision.n <= before.grant)
 			continue;
-		k->grant = l->holders[i].grant.revision.n;
+		k->grant = lock_holder_at(l, i)->grant.revision.n;
 		k->token = l->period.n;
 		if (joins ? k->token < before.token : k->token <= before.token)
 			sim_fail(w, "%s: token %" PRIu64 " after %" PRIu64, sim_keys[key], k->token,

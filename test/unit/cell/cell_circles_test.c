@@ -180,11 +180,13 @@ static uint32_t parties_of(const struct graph *g, const struct lock *l, struct p
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; l != NULL && i < l->holder_count; i++)
-		parties[count++] = (struct party){index_of(g, l->holders[i].session), l->mode};
+		parties[count++] = (struct party){index_of(g, lock_holder_at(l, i)->session),
+						  l->mode};
 	for (uint32_t i = 0; l != NULL && i < l->waiter_count; i++) {
-		if (!l->waiters[i].probe)
-			parties[count++] = (struct party){index_of(g, l->waiters[i].session),
-							  l->waiters[i].mode};
+		if (!lock_waiter_at(l, i)->probe)
+			parties[count++] = (struct party){index_of(g,
+								   lock_waiter_at(l, i)->session),
+							  lock_waiter_at(l, i)->mode};
 	}
 	return count;
 }

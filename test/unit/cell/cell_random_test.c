@@ -104,7 +104,7 @@ static struct grant any_grant(struct run *r, uint64_t instance)
 
 	if (n == NULL || n->lock == NULL || n->lock->holder_count == 0)
 		return (struct grant){{below(r, 100)}, 0};
-	return n->lock->holders[below(r, n->lock->holder_count)].grant;
+	return lock_holder_at(n->lock, below(r, n->lock->holder_count))->grant;
 }
 
 static void fill_multi(struct run *r, struct entry *e)

@@ -409,7 +409,7 @@ static void protected_contents_are_no_owner(void **state)
 	EXPECT(OK, change(f, &g, &op, 1));
 	l = node(f, "/z/l")->lock;
 	assert_int_equal(l->holders[0].owner.size, 0);
-	assert_true(bytes_equal(l->holders[1].owner, op.contents));
+	assert_true(bytes_equal(lock_holder_at(l, 1)->owner, op.contents));
 }
 
 static void a_container_is_reaped_only_after_its_last_child(void **state)

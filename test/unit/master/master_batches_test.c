@@ -193,7 +193,7 @@ static void shared_waiters_get_one_token_in_batches(void **state)
 	finish(w);
 	assert_true(l->holder_count == MANY && l->period.n == token);
 	for (uint32_t i = 0; i < MANY; i++)
-		assert_int_equal(l->holders[i].handle.n, i + 1);
+		assert_int_equal(lock_holder_at(l, i)->handle.n, i + 1);
 }
 
 static void a_deleted_node_is_gone_before_its_waiters(void **state)
