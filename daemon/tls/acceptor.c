@@ -134,7 +134,6 @@ static void sweep(struct tls_acceptor *a, int64_t now_ns)
 		while (a->connections[timed[i]] != NULL &&
 		       a->connections[timed[i]]->until_ns <= now_ns)
 			tls_connection_time_out(a, a->connections[timed[i]], now_ns);
-	tls_connections_send_updates(a);
 	tls_ended_connections_forget(a);
 	tls_connections_census(a);
 	throttles_sweep(a, now_ns);

@@ -47,7 +47,6 @@ struct tls_acceptor {
 	struct tls_connection *queues[QUEUES];
 	struct spare_time spare;
 	atomic_llong waits_ns;             /* for tls_acceptor_waits_since() */
-	struct tls_connection *updates;    /* that keep updates of windows */
 	struct ended_connection *ended[2]; /* owned; since the last sweep, and before */
 	struct throttle *throttles;
 	struct throttle *delayed; /* that have delayed connections */

@@ -85,13 +85,6 @@ void tls_connection_set_state(struct tls_acceptor *a, struct tls_connection *c,
 	DL_APPEND(a->connections[state], c);
 }
 
-static void drop_updates(struct tls_acceptor *a, struct tls_connection *c)
-{
-	if (c->updates.size > 0)
-		DL_DELETE2(a->updates, c, updates_prev, updates_next);
-	c->updates.size = 0;
-}
-
 static void restart_timeout(struct tls_acceptor *a, struct tls_connection *c, int64_t now_ns)
 {
 	c->until_ns = now_ns + TLS_HANDSHAKE_TIMEOUT_NS;
@@ -161,7 +154,6 @@ void tls_connection_free(struct tls_acceptor *a, struct tls_connection *c)
 {
 	tls_connection_unqueue(a, c);
 	throttle_resume(a, c);
-	drop_updates(a, c);
 	a->count[c->state]--;
 	DL_DELETE(a->connections[c->state], c);
 	c->throttle->connections--;
@@ -318,8 +310,10 @@ static bool decrypt(struct tls_acceptor *a, struct tls_connection *c, int64_t no
 			return SSL_get_error(c->ssl, result) == SSL_ERROR_WANT_READ;
 		if (!pass_decrypted(a, c, now_ns, (size_t)result))
 			return false;
-		c->pending = throttle_delays_until(c->throttle, now_ns) != 0 &&
-			     (c->wire.in.size > 0 || SSL_has_pending(c->ssl) == 1);
+		/* A read that finds nothing would still allocate and free a record buffer. */
+		if (c->wire.in.size == 0 && SSL_has_pending(c->ssl) == 0)
+			return true;
+		c->pending = throttle_delays_until(c->throttle, now_ns) != 0;
 		if (c->pending)
 			return true;
 	}
@@ -357,51 +351,23 @@ static bool take_from_client(struct tls_acceptor *a, struct tls_connection *c, i
 
 /* ---- to the client -------------------------------------------------------------------------- */
 
-/* Encrypts what ends at `end`, with the updates that were kept before it. */
-static bool encrypt(struct tls_acceptor *a, struct tls_connection *c, uint8_t *begin,
-		    const uint8_t *end)
-{
-	size_t size, written;
-
-	if (c->updates.size > 0) {
-		DL_DELETE2(a->updates, c, updates_prev, updates_next);
-		begin = window_updates_take(&c->updates, begin);
-	}
-	size = (size_t)(end - begin);
-	ERR_clear_error();
-	return SSL_write_ex(c->ssl, begin, size, &written) == 1 && written == size &&
-	       send_to_client(a, c) != SENT_FAILED;
-}
-
-/* Sends a piece of what gRPC answers. False: gRPC has closed its end. */
+/* Sends a piece of what gRPC answers, after the window updates that were kept. False: gRPC has
+ * closed its end. */
 static bool send_answers(struct tls_acceptor *a, struct tls_connection *c)
 {
 	uint8_t *piece = a->received + WINDOW_UPDATES_MAX_BYTES;
-	bool kept_some = c->updates.size > 0;
-	size_t size;
+	const uint8_t *begin;
+	size_t size, written;
 
 	if (!receive_bytes(&c->plain, piece, PIECE_BYTES, &size))
 		return false;
-	if (size == 0)
+	if (size == 0 || window_updates_keep(&c->updates, piece, size))
 		return true;
-	if (!window_updates_keep(&c->updates, piece, size))
-		return encrypt(a, c, piece, piece + size);
-	if (!kept_some)
-		DL_APPEND2(a->updates, c, updates_prev, updates_next);
-	return true;
-}
-
-void tls_connections_send_updates(struct tls_acceptor *a)
-{
-	struct tls_connection *c, *next;
-
-	DL_FOREACH_SAFE2(a->updates, c, next, updates_next)
-	{
-		uint8_t *nothing = a->received + WINDOW_UPDATES_MAX_BYTES;
-
-		if (c->to_client.size == 0 && !encrypt(a, c, nothing, nothing))
-			tls_connection_free(a, c);
-	}
+	begin = window_updates_take(&c->updates, piece);
+	size += (size_t)(piece - begin);
+	ERR_clear_error();
+	return SSL_write_ex(c->ssl, begin, size, &written) == 1 && written == size &&
+	       send_to_client(a, c) != SENT_FAILED;
 }
 
 /* Whether all that was kept is sent. */
@@ -449,7 +415,6 @@ static void begin_closing(struct tls_acceptor *a, struct tls_connection *c)
 		close(c->plain.fd);
 	c->plain.fd = -1;
 	throttle_resume(a, c);
-	drop_updates(a, c);
 	c->until_ns = clock_now_ns() + CLOSING_TIMEOUT_NS;
 	tls_connection_set_state(a, c, CONNECTION_CLOSING);
 	go_on_closing(a, c);

@@ -63,7 +63,6 @@ struct tls_connection {
 	struct tls_connection *queue_prev, *queue_next; /* in a->queues[queue] */
 	bool delayed; /* in throttle->delayed: nothing is read from the client */
 	struct tls_connection *delayed_prev, *delayed_next;
-	struct tls_connection *updates_prev, *updates_next; /* in a->updates, while some are kept */
 };
 
 /* Begins with a socket that was accepted, which it takes. */
@@ -85,7 +84,5 @@ void tls_connection_set_state(struct tls_acceptor *a, struct tls_connection *c,
 void tls_connection_turn(struct tls_acceptor *a, struct tls_connection *c, int64_t now_ns);
 /* Closes a connection whose time is over, unless it waits for this thread. */
 void tls_connection_time_out(struct tls_acceptor *a, struct tls_connection *c, int64_t now_ns);
-/* Sends updates of windows that nothing else took along. */
-void tls_connections_send_updates(struct tls_acceptor *a);
 
 #endif

@@ -4,7 +4,8 @@
  * it has read the message. To send that alone would cost an encryption, a packet, and a client that
  * wakes up for nothing. Pure.
  *
- * A client never waits for what is kept: that is a small part of each window.
+ * A client never waits for what is kept: that is a small part of each window. So no timer is
+ * needed.
  */
 #ifndef CHUBBY_TLS_WINDOW_UPDATES_H
 #define CHUBBY_TLS_WINDOW_UPDATES_H
