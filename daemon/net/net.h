@@ -3,7 +3,7 @@
  *
  * One completion queue carries everything: client calls, session streams, peer streams, and what
  * other threads post. The replica's thread takes one event after the other with net_next(); its
- * deadline is the replica's timer. All functions belong to that thread, except net_post().
+ * deadline is the replica's timer. All functions belong to that thread, except those that post.
  *
  * Calls. A unary call, an envelope on a Session stream and one in a lane of a Sessions stream look
  * alike: a NET_REQUEST with a call id. The replica answers each exactly once with net_reply(), or
@@ -194,6 +194,8 @@ void net_memory_limit_set(struct net *n, uint64_t bytes);
 
 /* Makes net_next() return `item` as NET_POSTED, in order for each thread. Any thread. */
 void net_post(struct net *n, void *item);
+/* Does the same without waking the replica's thread. A call of net_post() must follow. */
+void net_post_quietly(struct net *n, void *item);
 
 /* Begins a graceful end: no further connections are accepted. The caller answers what it holds,
  * then takes events until NET_DRAINED. That comes after `grace_ns` at most, when the rest is cut

@@ -17,9 +17,10 @@ static void on_failed(void *context, enum error e, const char *trouble)
 
 static void on_values_done(void *context, struct value **values, uint32_t count)
 {
-	replica_post(context, (struct posted_event){.kind = POST_VALUES_DONE,
-						    .values = values,
-						    .count = count});
+	const struct replica *r = context;
+	const struct posted_event p = {.kind = POST_VALUES_DONE, .values = values, .count = count};
+
+	net_post_quietly(r->net, mem_dup(&p, sizeof(p)));
 }
 
 static void on_state_persisted(void *context, struct slot slot)

@@ -19,6 +19,10 @@ int log_prepare(struct log_db *log)
 		 " ?8)",
 		 &log->put},
 		{meta_put_sql, &log->put_meta},
+		/* Every commit writes two rows, for which this is the cheapest statement. */
+		{"INSERT OR REPLACE INTO meta(key, value, checksum)"
+		 " VALUES(?1, ?2, ?3), (?4, ?5, ?6)",
+		 &log->put_two_meta},
 		{"SELECT slot, row_checksum, length(value) FROM log WHERE slot > ?1 AND slot <= ?2"
 		 " ORDER BY slot LIMIT ?3",
 		 &log->trim_scan},
@@ -33,9 +37,9 @@ int log_prepare(struct log_db *log)
 
 void log_finalize(struct log_db *log)
 {
-	sqlite3_stmt **statements[] = {&log->begin, &log->commit,   &log->checksum_of,
-				       &log->put,   &log->put_meta, &log->trim_scan,
-				       &log->trim};
+	sqlite3_stmt **statements[] = {&log->begin,     &log->commit,   &log->checksum_of,
+				       &log->put,       &log->put_meta, &log->put_two_meta,
+				       &log->trim_scan, &log->trim};
 
 	for (size_t i = 0; i < sizeof(statements) / sizeof(statements[0]); i++) {
 		sqlite3_finalize(*statements[i]);
@@ -117,17 +121,21 @@ int log_put_row(struct store *s, const struct paxos_accepted *a, struct log_tail
 
 int log_put_meta(struct store *s, const struct paxos_durable *durable, const struct log_tail *tail)
 {
-	struct buffer record;
+	sqlite3_stmt *put = s->log.put_two_meta;
+	struct buffer first, second;
 	int rc;
 
-	buffer_init(&record, RECORD_MAX_BYTES);
-	record_put_durable(&record, durable);
-	rc = meta_put(s->log.put_meta, &s->identity, "durable", buffer_view(&record));
-	buffer_clear(&record);
-	record_put_tail(&record, tail);
+	buffer_init(&first, RECORD_MAX_BYTES);
+	buffer_init(&second, RECORD_MAX_BYTES);
+	record_put_durable(&first, durable);
+	record_put_tail(&second, tail);
+	rc = meta_bind(put, 0, &s->identity, "durable", buffer_view(&first));
 	if (rc == SQLITE_OK)
-		rc = meta_put(s->log.put_meta, &s->identity, "tail", buffer_view(&record));
-	buffer_release(&record);
+		rc = meta_bind(put, 1, &s->identity, "tail", buffer_view(&second));
+	if (rc == SQLITE_OK)
+		rc = db_run(put);
+	buffer_release(&first);
+	buffer_release(&second);
 	return rc;
 }
 

@@ -275,8 +275,7 @@ static void report(struct store *s, const struct log_work *work, const struct lo
 	struct queued_write *q = work->batch;
 	uint64_t number = finish_batch(s, work, b);
 
-	/* Report the writes after the values:
-	 * whatever is posted behind that news wakes the replica a second time. */
+	/* The report of the writes wakes the replica, which then finds the values too. */
 	if (values != NULL)
 		to->values_done(to->context, values, (uint32_t)b->rows);
 	if (number != 0)

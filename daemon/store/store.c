@@ -121,7 +121,7 @@ void store_write(struct store *s, const struct paxos_write *w)
 {
 	struct store_shared *sh = &s->shared;
 	struct queued_write *q;
-	bool dropped;
+	bool dropped, wakes;
 
 	if (s->memory == PAXOS_MEMORY_LOST)
 		return; /* a lost memory stays as it is, and nothing is ever reported */
@@ -136,10 +136,12 @@ void store_write(struct store *s, const struct paxos_write *w)
 		sh->submitted = w->number;
 		*sh->queue_end = q;
 		sh->queue_end = &q->next;
-		if (sh->log_sleeps)
-			pthread_cond_signal(&sh->log_wake);
 	}
+	wakes = !dropped && sh->log_sleeps;
 	pthread_mutex_unlock(&sh->mutex);
+	/* A thread that is woken under the mutex would sleep again to wait for it. */
+	if (wakes)
+		pthread_cond_signal(&sh->log_wake);
 	if (dropped)
 		free_writes(q);
 }

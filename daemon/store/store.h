@@ -252,7 +252,8 @@ struct store_callbacks {
 	/* A write or sync failed: nothing more will come. `trouble` is valid during the call. */
 	void (*failed)(void *context, enum error e, const char *trouble);
 	/* The store no longer needs these values: they are to be unreferenced on the replica's
-	 * thread. The callee frees the array. Called on the log thread. */
+	 * thread. The callee frees the array. Called on the log thread, just before
+	 * log_persisted. */
 	void (*values_done)(void *context, struct value **values, uint32_t count);
 	/* State up to `slot` is durable. Called on the state thread. */
 	void (*state_persisted)(void *context, struct slot slot);

@@ -96,7 +96,8 @@
 
 struct log_db {
 	sqlite3 *db; /* owned; NULL when memory is lost */
-	sqlite3_stmt *begin, *commit, *checksum_of, *put, *put_meta, *trim_scan, *trim;
+	sqlite3_stmt *begin, *commit, *checksum_of, *put, *put_meta, *put_two_meta, *trim_scan,
+		*trim;
 	struct paxos_durable durable;
 	struct log_tail tail;
 	bool doubt;  /* stored: memory was not whole at a start, and was not vetted since */

@@ -75,15 +75,24 @@ static void unlock_and_wake(struct posts *p)
 		CHECK(grpc_call_start_batch(p->wake_call, NULL, 0, &p->wake, NULL) == GRPC_CALL_OK);
 }
 
+static void lock_and_append(struct posts *p, void *item)
+{
+	pthread_mutex_lock(&p->lock);
+	CHECK(p->posted.count < POSTED_MAX);
+	GROW(p->posted.items, p->posted.count, p->posted.capacity);
+	p->posted.items[p->posted.count++] = item;
+}
+
 void net_post(struct net *n, void *item)
 {
-	struct post_list *l = &n->posts->posted;
-
-	pthread_mutex_lock(&n->posts->lock);
-	CHECK(l->count < POSTED_MAX);
-	GROW(l->items, l->count, l->capacity);
-	l->items[l->count++] = item;
+	lock_and_append(n->posts, item);
 	unlock_and_wake(n->posts);
+}
+
+void net_post_quietly(struct net *n, void *item)
+{
+	lock_and_append(n->posts, item);
+	pthread_mutex_unlock(&n->posts->lock);
 }
 
 void net_wake(struct net *n)

@@ -122,6 +122,9 @@ MUST_USE enum error meta_get_identity(sqlite3 *db, const char *file,
 				      struct store_identity *ret_identity, char **ret_trouble);
 
 extern const char meta_put_sql[];
+/* Binds a key, a value and their checksum as the row with that number, from 0, of a statement. */
+int meta_bind(sqlite3_stmt *put, int row, const struct store_identity *identity, const char *key,
+	      struct bytes value);
 
 /* Row of log.db with the members, as the state had them lately, or as a replica was told when it
  * joined. It is written before the log is trimmed up to that state:

@@ -345,20 +345,26 @@ enum error db_create(const char *directory, const char *file, int64_t applicatio
 	return e;
 }
 
-int meta_put(sqlite3_stmt *put, const struct store_identity *identity, const char *key,
-	     struct bytes value)
+int meta_bind(sqlite3_stmt *put, int row, const struct store_identity *identity, const char *key,
+	      struct bytes value)
 {
 	uint64_t checksum = record_meta_checksum(identity, key, value);
-	int rc = sqlite3_bind_text(put, 1, key, -1, SQLITE_STATIC);
+	int rc = sqlite3_bind_text(put, 3 * row + 1, key, -1, SQLITE_STATIC);
 
 	CHECK(value.size > 0); /* otherwise NULL would be bound */
 	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_blob64(put, 2, value.data, value.size, SQLITE_STATIC);
+		rc = sqlite3_bind_blob64(put, 3 * row + 2, value.data, value.size, SQLITE_STATIC);
 	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_int64(put, 3, (int64_t)checksum);
-	if (rc == SQLITE_OK)
-		rc = db_run(put);
+		rc = sqlite3_bind_int64(put, 3 * row + 3, (int64_t)checksum);
 	return rc;
+}
+
+int meta_put(sqlite3_stmt *put, const struct store_identity *identity, const char *key,
+	     struct bytes value)
+{
+	const int rc = meta_bind(put, 0, identity, key, value);
+
+	return rc == SQLITE_OK ? db_run(put) : rc;
 }
 
 static enum error meta_take(sqlite3_stmt *row, const char *file,

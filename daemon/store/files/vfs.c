@@ -184,6 +184,9 @@ static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
 
 static void make(void)
 {
+	/* Memory statistics take a global mutex for each allocation, and nothing reads them. This
+	 * call has no effect if the process has used SQLite before. */
+	(void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
 	of_sqlite = sqlite3_vfs_find(OF_SQLITE);
 	CHECK(of_sqlite != NULL);
 	ours = *of_sqlite;
