@@ -33,6 +33,7 @@ struct codec_hello {
 	uint64_t process; /* random number of the process; 0: an older version */
 	/* Address at which it listens for other replicas; empty: not told. */
 	struct bytes peer_address;
+	bool reads_short_seen; /* see codec_frame_short_message() */
 };
 
 /* Where a replica's state stands in its history (engine/lineage.h). All zero: not told. */
@@ -128,6 +129,9 @@ struct codec_snapshot {
  * it as it was. */
 MUST_USE enum error codec_frame_hello(struct buffer *frame, const struct codec_hello *h);
 MUST_USE enum error codec_frame_message(struct buffer *frame, const struct paxos_message *m);
+/* Omits the ballots of `seen` rows that only repeat the message's own; decoding restores them. An
+ * older replica would lose them, so the receiver's hello must have had `reads_short_seen`. */
+MUST_USE enum error codec_frame_short_message(struct buffer *frame, const struct paxos_message *m);
 MUST_USE enum error codec_frame_learn(struct buffer *frame, const struct codec_learn *l);
 MUST_USE enum error codec_frame_gossip(struct buffer *frame, const struct codec_gossip *g);
 MUST_USE enum error codec_frame_snapshot_request(struct buffer *frame,

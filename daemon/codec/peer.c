@@ -132,11 +132,32 @@ enum error codec_frame_snapshot(struct buffer *frame, const struct codec_snapsho
 	return part_done(frame, start, e);
 }
 
-static enum error put_message_content(struct buffer *frame, const struct paxos_message *m)
+_Static_assert(MEMBERS_MAX <= 32, "short_seen has a bit for each row");
+
+static void shorten_seen(struct message_wire *wire)
+{
+	struct paxos_message *m = &wire->message;
+
+	for (uint32_t i = 0; i < m->seen_count; i++) {
+		struct paxos_seen *row = &m->seen[i];
+
+		if (ballot_equal(row->promised, m->ballot) &&
+		    ballot_equal(row->accepted, m->ballot)) {
+			row->promised = row->accepted = BALLOT_NONE;
+			wire->short_seen |= 1u << i;
+		}
+	}
+}
+
+static enum error put_message_content(struct buffer *frame, const struct paxos_message *m,
+				      bool is_short)
 {
 	struct message_wire wire = {.message = *m};
-	enum error e = fields_encode(&codec_message, &wire, frame);
+	enum error e;
 
+	if (is_short)
+		shorten_seen(&wire);
+	e = fields_encode(&codec_message, &wire, frame);
 	if (e == ERROR_OK && m->value != NULL) {
 		struct paxos_accepted value = {.value = m->value};
 
@@ -148,7 +169,7 @@ static enum error put_message_content(struct buffer *frame, const struct paxos_m
 	return e;
 }
 
-enum error codec_frame_message(struct buffer *frame, const struct paxos_message *m)
+static enum error put_message(struct buffer *frame, const struct paxos_message *m, bool is_short)
 {
 	size_t start = frame->size;
 	size_t expected = BESIDE_VALUE_BYTES + value_size(m->value) +
@@ -157,11 +178,21 @@ enum error codec_frame_message(struct buffer *frame, const struct paxos_message 
 	enum error e = ERROR_TOO_LARGE;
 
 	if (fields_begin(frame, chubby_internal_PeerFrame_messages_tag, expected, &mark)) {
-		e = put_message_content(frame, m);
+		e = put_message_content(frame, m, is_short);
 		if (e == ERROR_OK && !fields_end(frame, &mark))
 			e = ERROR_TOO_LARGE;
 	}
 	return part_done(frame, start, e);
+}
+
+enum error codec_frame_message(struct buffer *frame, const struct paxos_message *m)
+{
+	return put_message(frame, m, false);
+}
+
+enum error codec_frame_short_message(struct buffer *frame, const struct paxos_message *m)
+{
+	return put_message(frame, m, true);
 }
 
 enum error codec_frame_learn(struct buffer *frame, const struct codec_learn *l)
@@ -244,6 +275,9 @@ static bool take_message(const struct message_wire *wire, struct paxos_message *
 	*m = wire->message;
 	if (m->lease_ns < 0)
 		return false;
+	for (uint32_t i = 0; i < m->seen_count; i++)
+		if ((wire->short_seen >> i & 1) != 0)
+			m->seen[i].promised = m->seen[i].accepted = m->ballot;
 	if (wire->has_value) {
 		/* Slot and ballot of the value are the message's own. */
 		if (!wire->value.has_value || wire->value.slot.n != 0 ||

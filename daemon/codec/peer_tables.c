@@ -63,6 +63,7 @@ static const struct field message_rows[] = {
 	U64(PaxosMessage, bound, message_wire, message.bound),
 	I64(PaxosMessage, write_ns, message_wire, message.write_ns),
 	I64(PaxosMessage, wanted_ns, message_wire, message.wanted_ns),
+	U32(PaxosMessage, short_seen, message_wire, short_seen),
 };
 const struct fields codec_message = FIELDS(message_rows);
 
@@ -77,6 +78,7 @@ static const struct field hello_rows[] = {
 	U32(Hello, format, codec_hello, format),
 	FIXED64(Hello, process, codec_hello, process),
 	TEXT(Hello, peer_address, codec_hello, peer_address, WIRE_ADDRESS_MAX_BYTES),
+	BOOL(Hello, reads_short_seen, codec_hello, reads_short_seen),
 };
 const struct fields codec_hello_fields = FIELDS(hello_rows);
 

@@ -37,6 +37,7 @@ struct accepted_wire {
 /* `message.value`, `.accepted` and `.accepted_count` are not used. */
 struct message_wire {
 	struct paxos_message message;
+	uint32_t short_seen;
 	bool has_value;
 	struct accepted_wire value;
 	uint32_t accepted_count;

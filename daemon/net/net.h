@@ -136,6 +136,9 @@ void net_stream_close(struct net *n, struct net_stream stream, const struct repl
 bool net_peer_send(struct net *n, struct replica_id to, struct bytes frame, bool bulk);
 /* Returns whether the connection for long messages to that peer stands. */
 bool net_peer_takes_bulk(struct net *n, struct replica_id replica);
+/* Returns what the peer's hello said on the connection for short messages. Frames that are queued
+ * there are dropped when it ends, so they never reach another version of the peer. */
+bool net_peer_reads_short_seen(struct net *n, struct replica_id replica);
 bool net_peer_connected(const struct net *n, struct replica_id replica);
 
 /* Returns when the last frame of that replica came; 0: never, or it is no peer. */

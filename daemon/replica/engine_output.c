@@ -69,6 +69,12 @@ static bool message_send_long(struct replica *r, const struct paxos_envelope *m)
 	return sent;
 }
 
+static enum error message_encode(struct replica *r, struct frame *f, const struct paxos_message *m)
+{
+	return net_peer_reads_short_seen(r->net, f->to) ? codec_frame_short_message(&f->bytes, m)
+							: codec_frame_message(&f->bytes, m);
+}
+
 static void message_add(struct replica *r, const struct paxos_envelope *m)
 {
 	struct frame *f = frame_for(r, m->to);
@@ -76,14 +82,14 @@ static void message_add(struct replica *r, const struct paxos_envelope *m)
 	if (f == NULL || (m->is_bulk && message_send_long(r, m)))
 		return;
 	if (f->messages < CODEC_FRAME_MESSAGES_MAX &&
-	    codec_frame_message(&f->bytes, &m->message) == ERROR_OK) {
+	    message_encode(r, f, &m->message) == ERROR_OK) {
 		f->messages++;
 		return;
 	}
 	/* The frame is full: send it, and begin the next one. */
 	frame_send(r, f);
 	f->messages = 1;
-	if (codec_frame_message(&f->bytes, &m->message) != ERROR_OK)
+	if (message_encode(r, f, &m->message) != ERROR_OK)
 		log_error("a %s message is too large for a frame",
 			  paxos_kind_name(m->message.kind));
 }

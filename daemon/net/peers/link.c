@@ -254,6 +254,7 @@ static void link_greeted(struct net *n, struct link *l, struct bytes frame)
 			trouble = "another replica answers at this address";
 		if (trouble == NULL)
 			l->peer->format = f.hello.format;
+		l->reads_short_seen = f.hello.reads_short_seen;
 	}
 	codec_frame_release(&f);
 	if (trouble != NULL) {

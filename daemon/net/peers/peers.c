@@ -27,6 +27,7 @@ struct peers *peers_new(const struct net_config *config)
 	p->self = config->self;
 	p->self.protocol = CODEC_PROTOCOL;
 	p->self.peer_address = BYTES_NONE;
+	p->self.reads_short_seen = true;
 	clock_random_bytes(&p->self.process, sizeof(p->self.process));
 	p->format = config->format;
 	p->timeout_ns = config->lease_ns / 4 * 3;
@@ -90,6 +91,13 @@ bool net_peer_takes_bulk(struct net *n, struct replica_id replica)
 	const struct peer *p = peer_find(n, replica);
 
 	return p != NULL && p->links[1].state == LINK_UP;
+}
+
+bool net_peer_reads_short_seen(struct net *n, struct replica_id replica)
+{
+	const struct peer *p = peer_find(n, replica);
+
+	return p != NULL && p->links[0].reads_short_seen;
 }
 
 uint32_t net_peers(const struct net *n, struct replica_id ret_peers[MEMBERS_MAX])

@@ -55,6 +55,7 @@ struct link {
 	struct op sent, received, ended;
 	uint32_t batches;
 	bool sending;
+	bool reads_short_seen; /* by the last hello on this link */
 	grpc_byte_buffer *incoming;
 	grpc_metadata_array initial, trailing;
 	grpc_status_code status;

@@ -45,7 +45,7 @@ static struct paxos_message *message_through_codec(struct world *w, const struct
 	buffer_init(&bytes, CODEC_FRAME_MAX_BYTES);
 	arena_init(&arena, CODEC_FRAME_MAX_BYTES * 4);
 	memset(&frame, 0, sizeof(frame));
-	if (codec_frame_message(&bytes, m) == ERROR_OK &&
+	if (codec_frame_short_message(&bytes, m) == ERROR_OK &&
 	    codec_decode_frame(buffer_view(&bytes), &arena, &frame) == ERROR_OK &&
 	    frame.message_count == 1)
 		copy = sim_message_copy(&frame.messages[0]);

@@ -129,6 +129,37 @@ static void frames_are_read_as_written(void **state)
 	setting_release(&s);
 }
 
+/* Short `seen` rows lose nothing, whichever of their ballots equal the message's own. */
+static void short_seen_rows_are_restored(void **state)
+{
+	const struct ballot own = {7, {1}, {5, 6}}, other = {7, {1}, {5, 7}};
+	struct paxos_message m = {.kind = PAXOS_ACCEPT, .ballot = own, .seen_count = 5};
+	const struct ballot ballots[5][2] = {
+		{own, other}, {own, own}, {other, own}, {own, BALLOT_NONE}, {own, own}};
+	struct codec_frame frame;
+	struct setting s;
+	size_t full_size;
+
+	setting_init(&s, 1);
+	for (uint32_t i = 0; i < m.seen_count; i++)
+		m.seen[i] = (struct paxos_seen){.replica = {i + 1},
+						.incarnation = {i, 1},
+						.promised = ballots[i][0],
+						.accepted = ballots[i][1],
+						.from = {2},
+						.through = {2 + i}};
+	assert_int_equal(codec_frame_message(&s.out, &m), ERROR_OK);
+	full_size = s.out.size;
+	assert_int_equal(codec_frame_short_message(&s.out, &m), ERROR_OK);
+	assert_true(s.out.size - full_size < full_size - 80);
+	assert_int_equal(codec_decode_frame(buffer_view(&s.out), &s.arena, &frame), ERROR_OK);
+	assert_int_equal(frame.message_count, 2);
+	assert_same_message(&m, &frame.messages[0]);
+	assert_same_message(&m, &frame.messages[1]);
+	codec_frame_release(&frame);
+	setting_release(&s);
+}
+
 static void learned_values_are_read_as_written(void **state)
 {
 	struct setting s;
@@ -467,6 +498,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(frames_are_read_as_written),
+		cmocka_unit_test(short_seen_rows_are_restored),
 		cmocka_unit_test(learned_values_are_read_as_written),
 		cmocka_unit_test(snapshots_are_read_as_written),
 		cmocka_unit_test(damaged_snapshots_are_refused),
