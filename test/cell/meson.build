@@ -42,6 +42,8 @@ foreach name, sources : {
   cell_programs += {name: executable(name, sources, 'programs/history.c',
     include_directories: [lib_inc, 'programs'], dependencies: [chubby_dep, base_dep, threads_dep])}
 endforeach
+cell_programs += {'cancellations': executable('cancellations', 'costs/cancellations.c',
+  dependencies: cell_dep)}
 cell_programs += {'told': executable('told', 'child/told.c')}
 zookeeper_mt = cc.find_library('zookeeper_mt', has_headers: 'zookeeper/zookeeper.h', required: false)
 cell_programs += {'zookeeper_client': zookeeper_mt.found() ? executable('zookeeper_client',
@@ -149,7 +151,9 @@ cell_tests = [
   ['completion',       'cell',    120, ''],
   ['config',           'cell',    120, 'examples'],
   ['copies',           'cell',    300, 'clock_shim worker'],
-  ['costs',            'cell',    300, 'bench_driver bench_costs bench_session_costs per_key'],
+  ['costs',            'cell',    300,
+    'bench_driver bench_costs bench_session_costs cancellations per_key'],
+  ['traffic',          'cell',    300, 'bench_driver'],
   ['disk_space',       'cell',    300, ''],
   ['damage',           'cell',    300, 'worker'],
   ['dead_client',      'cell',    300, 'holder'],

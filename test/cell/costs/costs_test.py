@@ -17,8 +17,10 @@ from lib.http_gateway import HttpGateway
 
 COSTS = os.path.join(cells.BUILD, "test", "bench", "costs")
 SESSION_COSTS = os.path.join(cells.BUILD, "test", "bench", "session_costs")
+CANCELLATIONS = os.path.join(cells.BUILD, "test", "cell", "cancellations")
 # A pair is an acquire and a release.
 PAIRS = 1000
+WAITERS = cases.option("waiters", 20000, nightly=50000, release=50000)
 # Heartbeats with their answers, gossip: whatever clients do.
 IDLE_FRAMES_A_SECOND = 120
 USUAL_HEARTBEAT = ("--heartbeat-ms", "100")
@@ -57,6 +59,7 @@ def load(c, work, clients, repeats):
     costs = {"rows": change["log_rows_total"] / calls / c.replicas,
              "commits": change["log_commits_total"] / calls / c.replicas,
              "frames": frames / calls,
+             "all frames": change["peer_frames_sent_total"] / calls,
              "bytes": change["peer_bytes_sent_total"] / calls}
     print("     " + ", ".join(f"{name} {value:.2f}" for name, value in costs.items()))
     return costs
@@ -71,6 +74,8 @@ def one_client():
         assert costs["commits"] <= 1.1, costs
         # An accept and its answer for each of the others, and what tells them that it is chosen.
         assert costs["frames"] <= 10, costs
+        # Each frame with accepts also has the master's record of acknowledgements.
+        assert costs["bytes"] <= 900 + 125 * costs["all frames"], costs
 
 
 @case
@@ -191,6 +196,15 @@ def waiting_calls():
                  for waiters in (10, 50000))
     print(f"     {few:.0f} and {many:.0f} instructions")
     assert 1000 < many <= 1.5 * few, (few, many)
+
+
+@case
+def cancellations():
+    """cancelling ten times as many waiters of a lock in random order costs at most 15 times more"""
+    few, many = (instructions_of("cancel_all", CANCELLATIONS, waiters)
+                 for waiters in (WAITERS // 10, WAITERS))
+    print(f"     {few} and {many} instructions")
+    assert 5 * few < many <= 15 * few, (few, many)
 
 
 @case
