@@ -183,8 +183,16 @@ static void write_other_frame(struct setting *s)
 	struct value *v = some_value();
 	struct paxos_accepted entries[] = {{{4}, {2, {1}, {11, 12}}, v},
 					   {{5}, {2, {1}, {11, 12}}, v}};
-	struct codec_hello hello = {
-		CODEC_PROTOCOL, 1, 2, {1}, {11, 12}, {2}, 0, 7, bytes_of_text("127.0.0.1:7501")};
+	struct codec_hello hello = {CODEC_PROTOCOL,
+				    1,
+				    2,
+				    {1},
+				    {11, 12},
+				    {2},
+				    0,
+				    7,
+				    bytes_of_text("127.0.0.1:7501"),
+				    true};
 	struct codec_gossip gossip = {.revision = 9,
 				      .chosen = 8,
 				      .state = 4,

@@ -27,6 +27,11 @@ bool net_peer_send(struct net *n, struct replica_id to, struct bytes frame, bool
 	return true;
 }
 
+bool net_peer_reads_short_seen(struct net *n, struct replica_id replica)
+{
+	return true;
+}
+
 bool net_peer_takes_bulk(struct net *n, struct replica_id replica)
 {
 	return bulk_state != BULK_DOWN;
