@@ -217,6 +217,7 @@ bool cell_ends(struct session *s)
 	}
 	if (!cell_is_gone(s))
 		return false;
+	shared_search_abandon(s);
 	if (s->closing) {
 		s->end_answered = true; /* no server has to be told that the session ends */
 		session_close_finish(s);

@@ -2,6 +2,7 @@
 
 #include "session/search.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* A master that has answered within this time is probably still there. */
@@ -47,10 +48,16 @@ void shared_search_heard(struct session *s)
 	search_release(s);
 	if (!is_member(s))
 		return;
-	strcpy(g->master, s->servers[s->link_server].address);
+	snprintf(g->master, sizeof(g->master), "%s", s->servers[s->link_server].address);
 	memcpy(g->cell_id, s->cell_id.bytes, sizeof(g->cell_id));
 	g->epoch = s->epoch;
 	g->heard_ns = s->now_ns;
+}
+
+void shared_search_abandon(struct session *s)
+{
+	if (is_member(s))
+		s->shared->abandoned_ns = s->now_ns;
 }
 
 int64_t shared_search_align(const struct session *s, int64_t at_ns)
@@ -90,8 +97,9 @@ static bool has_other_searcher(const struct session *s)
 {
 	const struct session *other = s->shared->searcher;
 
-	return other != NULL && other != s && is_member(other) && session_is_searching(other) &&
-	       other->refusal[0] == '\0' && !(other->closing && other->close_at_ns == TIME_NEVER) &&
+	return other != NULL && other != s && s->shared->abandoned_ns < s->doubted_ns &&
+	       is_member(other) && session_is_searching(other) && other->refusal[0] == '\0' &&
+	       !(other->closing && other->close_at_ns == TIME_NEVER) &&
 	       memcmp(other->cell_id.bytes, s->cell_id.bytes, sizeof(s->cell_id.bytes)) == 0 &&
 	       !is_more_urgent(s, other);
 }

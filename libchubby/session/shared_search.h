@@ -21,6 +21,7 @@ struct shared_search {
 	uint8_t cell_id[WIRE_CELL_ID_BYTES];
 	struct epoch epoch;
 	int64_t heard_ns;
+	int64_t abandoned_ns; /* when a member last found that its cell is gone */
 };
 
 /* Makes the session a member of this search instead of its former one. NULL: it searches alone. The

@@ -3,6 +3,7 @@
  */
 #include "session_fixture.h"
 
+#include "session/search.h"
 #include "session/shared_search.h"
 
 #define WITHIN (10 * NS_PER_S)
@@ -88,6 +89,31 @@ static void links_without_a_question(void **state)
 	pair_end(&p);
 }
 
+/* Otherwise the sessions of a process that was paused would learn of their expiry one by one. */
+static void links_although_the_searcher_has_expired(void **state)
+{
+	const struct session_action *attach;
+	struct pair p;
+
+	pair_begin(&p);
+	answer_question(&p.first, find(&p.first, SESSION_ASK)->question, "b:2", 4);
+	attach = sent(&p.first, MESSAGE_KEEP_ALIVE);
+	p.first.now += 500 * MS;
+	refuse(&p.first, attach->link, attach->call_id, MESSAGE_KEEP_ALIVE, ERROR_SESSION_EXPIRED);
+	assert_true(acts(&p.second, SESSION_CONNECT, LEASE / 10));
+	pair_end(&p);
+}
+
+static void searches_alone_if_the_cell_is_gone(void **state)
+{
+	struct pair p;
+
+	pair_begin(&p);
+	shared_search_abandon(p.first.s);
+	assert_true(acts(&p.second, SESSION_ASK, LEASE / 10));
+	pair_end(&p);
+}
+
 static void ignores_another_cell(void **state)
 {
 	struct pair p;
@@ -145,6 +171,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(links_without_a_question),
+		cmocka_unit_test(links_although_the_searcher_has_expired),
+		cmocka_unit_test(searches_alone_if_the_cell_is_gone),
 		cmocka_unit_test(ignores_another_cell),
 		cmocka_unit_test(takes_over_from_a_closed_session),
 		cmocka_unit_test(a_caller_takes_over_at_once),
