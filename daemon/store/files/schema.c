@@ -168,13 +168,14 @@ static int defend(sqlite3 *db)
 static int open_connection(const char *path, bool immutable, sqlite3 **ret_db)
 {
 	int access = immutable ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE;
+	const char *vfs = db_vfs(); /* This also configures SQLite, before its first use. */
 	struct buffer uri;
 	int rc;
 
 	uri_of(path, immutable, &uri);
 	rc = sqlite3_open_v2((const char *)uri.data, ret_db,
 			     access | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE,
-			     immutable ? NULL : db_vfs());
+			     immutable ? NULL : vfs);
 
 	buffer_release(&uri);
 	if (rc == SQLITE_OK)
