@@ -374,8 +374,7 @@ static void turned_away(struct session *s, const struct reply *r)
 static void link_refused(struct session *s, const struct reply *r)
 {
 	/* The master's verdict applies only to this session, so the others must ask too. */
-	if (r->error != ERROR_NOT_MASTER && r->error != ERROR_UNAVAILABLE &&
-	    r->error != ERROR_WRONG_CELL)
+	if (r->error == ERROR_SESSION_EXPIRED)
 		shared_search_heard(s);
 	if (r->error == ERROR_SESSION_EXPIRED && s->closing) {
 		ended_while_closing(s);

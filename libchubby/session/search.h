@@ -65,7 +65,7 @@ void crowd_leave(struct session *s);
 /* Call this before asking any server. True: the session has linked to the master that another
  * session has heard, or has postponed its questions because another session is searching. */
 bool shared_search_replaces_questions(struct session *s);
-/* Notes that the master has answered or refused a KeepAlive. */
+/* Notes that the master has renewed the lease, or has said that the session has expired. */
 void shared_search_heard(struct session *s);
 /* Notes that the cell is gone. The waiting members then search alone, to find that out at once. */
 void shared_search_abandon(struct session *s);
