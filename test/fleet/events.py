@@ -65,14 +65,18 @@ def restart_each(c: Any, fleet: Fleet, asks: bool) -> Figures:
 
 
 def has_all_holders(c: Any, i: int, fleet: Fleet) -> bool:
-    """A holder that is back has a stream, and nearly always a pending KeepAlive."""
+    """A holder that is back has a stream, and nearly always a pending KeepAlive. The metrics of a
+    replica that has just resumed are outdated, so the holders must have left jeopardy too."""
     try:
         metrics = c.metrics(i)
     except OSError:
         return False
-    count = fleet.count - fleet.seen()["expired"]
-    return bool(metrics.get("is_master") and metrics.get("streams", 0) >= count and
-                metrics["held_calls"] >= 0.9 * count)
+    if not metrics.get("is_master"):
+        return False
+    seen = fleet.seen()
+    count = fleet.count - seen["expired"]
+    return bool(metrics.get("streams", 0) >= count and metrics["held_calls"] >= 0.9 * count and
+                seen["unsafe"] <= seen["safe"] + seen["expired"])
 
 
 def await_return(c: Any, fleet: Fleet) -> Figures:

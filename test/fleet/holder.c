@@ -1,6 +1,7 @@
 /*
  * holder PATH: holds that lock with the default lease until it is killed. It prints "held",
- * then "lapsed" if its lease ever runs out, and "expired" if it loses its session.
+ * then "lapsed" if its lease ever runs out, and "expired" if it loses its session. It also prints
+ * "unsafe" and "safe" whenever its session enters and leaves jeopardy.
  */
 #include <chubby.h>
 #include <stdbool.h>
@@ -16,6 +17,10 @@ static void on_session(void *context, enum chubby_session_event event, enum chub
 
 	if (event == CHUBBY_SESSION_JEOPARDY && !*has_lapsed)
 		dprintf(STDOUT_FILENO, "lapsed\n");
+	if (event == CHUBBY_SESSION_JEOPARDY)
+		dprintf(STDOUT_FILENO, "unsafe\n");
+	if (event == CHUBBY_SESSION_SAFE && *has_lapsed)
+		dprintf(STDOUT_FILENO, "safe\n");
 	if (event == CHUBBY_SESSION_EXPIRED_EVENT)
 		dprintf(STDOUT_FILENO, "expired\n");
 	*has_lapsed = *has_lapsed || event == CHUBBY_SESSION_JEOPARDY;

@@ -28,6 +28,10 @@ static void on_session(void *context, enum chubby_session_event event, enum chub
 
 	if (event == CHUBBY_SESSION_JEOPARDY && !atomic_exchange(&h->has_lapsed, true))
 		dprintf(STDOUT_FILENO, "lapsed\n");
+	if (event == CHUBBY_SESSION_JEOPARDY)
+		dprintf(STDOUT_FILENO, "unsafe\n");
+	if (event == CHUBBY_SESSION_SAFE && atomic_load(&h->has_lapsed))
+		dprintf(STDOUT_FILENO, "safe\n");
 	if (event == CHUBBY_SESSION_EXPIRED_EVENT)
 		dprintf(STDOUT_FILENO, "expired\n");
 }
