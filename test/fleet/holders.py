@@ -1,7 +1,8 @@
 """Starts lock holders, and counts what they report.
 
 Each holder appends lines to one shared file: "held", "lapsed" when its lease runs out, "expired"
-when its session is lost, and "failed" if it never gets its lock.
+when its session is lost, and "failed" if it never gets its lock. C holders also report "unsafe" and
+"safe".
 """
 from __future__ import annotations
 
