@@ -38,7 +38,7 @@ PACKAGES_TEST=(
 	libinih-dev debootstrap python3-venv nodejs lua5.1 php-cli php-curl
 	cmake valgrind clang musl-tools gdb umoci skopeo "${PACKAGES_IMAGE[@]}"
 	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
-	python3-apscheduler celery faketime "${PACKAGES_SITE[@]}" maven
+	python3-apscheduler celery faketime "${PACKAGES_SITE[@]}" maven spin
 )
 # Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
 command -v npm >/dev/null || PACKAGES_TEST+=(npm)

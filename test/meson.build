@@ -23,9 +23,11 @@ soak = ['nightly', 'soak']
 subdir('lin')
 subdir('sim')
 subdir('unit')
-# Models contain no code of the product, so sanitizers have nothing to find there.
+# Models contain no code of the product, so sanitizers have nothing to find there. The
+# specifications repeat simulator runs that sanitizers see anyway.
 if not sanitized
   subdir('model')
+  subdir('spec')
 endif
 subdir('store')
 subdir('fuzz')
