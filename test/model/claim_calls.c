@@ -57,7 +57,7 @@ static void holder_changes(struct state s)
 		visit(&s, "hold", s.token, "goes to the other");
 		return;
 	}
-	/* A job knows when its time is over, as claim_clock.c shows. */
+	/* A job knows when its time is over, as test/spec/locks/claims.h shows. */
 	if (s.holder == s.id)
 		s.trusts = false;
 	s.holder = NOBODY;

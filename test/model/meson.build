@@ -61,8 +61,6 @@ endforeach
 foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked'],
     'offers': ['hints', 'distinct', 'expires', 'releases', 'ages', 'gathers', 'yields'],
     'prune': ['handles', 'pending', 'defers', 'since', 'older', 'bound'],
-    'claim_clock': ['compares', 'grows', 'collects', 'brief', 'carried', 'continues', 'bound',
-      'logged'],
     'claim_calls': ['fresh', 'named', 'fenced', 'repeats', 'leaves'],
     'claim_stamps': ['compares', 'bound', 'floors', 'early', 'streams', 'passes', 'alone',
       'yields', 'repeats', 'turns', 'bars', 'inherits'],
