@@ -8,9 +8,6 @@ spec_sim_inc = [lib_inc, daemon_inc,
   include_directories('../sim', '../../daemon/paxos', '../../daemon/engine')]
 
 foreach layer : ['locks', 'log']
-  if not fs.exists(layer / 'meson.build')
-    continue
-  endif
   bug_table = files(layer / 'bugs.txt')
   bug_files = run_command(mutate, bug_table, check: true).stdout().split()
   bug_copies = ['mutants_planted.c']

@@ -20,11 +20,6 @@ def checks_of(layer: str) -> dict[str, Any]:
     return tomllib.loads((SPEC / layer / "checks.toml").read_text())
 
 
-def directory_of(path: str) -> str:
-    os.makedirs(path, exist_ok=True)
-    return os.path.abspath(path)
-
-
 def names_in(macro: str, *paths: pathlib.Path) -> list[str]:
     """Returns the first argument of each use of a macro, once, in the order of the files."""
     text = "".join(path.read_text() for path in paths)
