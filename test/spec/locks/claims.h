@@ -38,7 +38,7 @@ inline renew_claim(h, r, life) {
 /* The caller is told that it holds the lock for t: claim_applied() in master/claims/replies.c. */
 #define can_answer_claim(h, t) (C.is_live && H.mode != 0 && \
 	(C.is_collected || MISTAKE(uncollected_is_answered)) && \
-	(is_over((t) - (C.deadline - claim_clock)) || MISTAKE(answer_precedes_entry)))
+	(is_over((t) - larger(C.deadline - claim_clock, 0)) || MISTAKE(answer_precedes_entry)))
 inline answer_claim(h, t) { C.promised = larger(C.promised, t) }
 
 /* A claim lasts for its time to live, in real time, unless it is released or revoked. */
