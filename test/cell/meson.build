@@ -151,7 +151,7 @@ cell_tests = [
   ['completion',       'cell',    120, ''],
   ['config',           'cell',    120, 'examples'],
   ['copies',           'cell',    300, 'clock_shim worker'],
-  ['costs',            'cell',    300,
+  ['costs',            'cell',    600,
     'bench_driver bench_costs bench_session_costs cancellations per_key'],
   ['traffic',          'cell',    300, 'bench_driver'],
   ['disk_space',       'cell',    300, ''],

@@ -268,11 +268,16 @@ def assert_never_alerted(c, p):
 
 def assert_renews_quietly(life_s, rounds):
     cases.needs("prometheus")
+    issued = time.monotonic()
     with Cell(ends_s=life_s) as c, prometheus.Prometheus(c, 10) as p:
         holder = c.hold_lock("/ls/local/job")
         for _ in range(rounds):
             time.sleep(life_s / 3)
-            assert not (complaints := c.complaints()), complaints
+            complaints = c.complaints()
+            cases.assert_timely(not complaints or time.monotonic() - issued < life_s * 0.8,
+                                "the test itself was late with a renewal")
+            assert not complaints, complaints
+            issued = time.monotonic()
             c.renew_all()
         assert_never_alerted(c, p)
         assert holder.poll() is None
