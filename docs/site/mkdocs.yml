@@ -143,5 +143,6 @@ nav:
           - docs/releasing.md
           - .github/SECURITY.md
       - Tests:
+          - docs/specification.md
           - docs/testing.md
           - test/**/*.md
