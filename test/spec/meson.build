@@ -1,4 +1,10 @@
 # The specifications in Promela, and the simulators whose runs are checked against them: README.md.
+
+# With link-time optimization, --wrap also redirects calls within a file, so traces would be wrong.
+if get_option('b_lto')
+  subdir_done()
+endif
+
 spec_check = find_program('check')
 spec_trace = find_program('trace')
 

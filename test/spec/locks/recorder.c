@@ -3,12 +3,16 @@
  * first replica applies it. What it did to locks and claims is found by comparing the state with
  * that before the entry, so a change cannot escape by omitting its effect.
  *
+ * Modes, lock-delays, times to live and the reasons for which sessions end come from the clients'
+ * requests. If they came from the state, a bug that stores a wrong one would hide itself.
+ *
  * ZooKeeper's sessions and locks are not recorded, nor is the restored cell that follows some runs.
  */
 #include "recorder.h"
 
 #include "master/master_internal.h"
 #include "sim.h"
+#include "world/restored.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -30,15 +34,26 @@ struct known_delay {
 	bool is_marked;
 };
 
+/* A request for which a master has proposed an entry. */
+struct known_request {
+	uint64_t epoch, origin;
+	enum message_kind kind;
+	bool is_shared, skips_delay;
+	int64_t delay_ns, life_ns;
+	uint64_t session, handle, number; /* set when it has acquired a lock, or begun to wait */
+};
+
 static const struct world *world;
 static bool is_over;
 static uint64_t revision, epoch;
 static struct known_hold holds[KNOWN_MAX];
 static struct known_delay delays[KNOWN_MAX];
-static uint64_t claims[KNOWN_MAX], reported[KNOWN_MAX];
-static uint32_t hold_count, delay_count, claim_count, reported_count;
+static uint64_t claims[KNOWN_MAX];
+static struct known_request *requests;
+static uint32_t hold_count, delay_count, claim_count, request_count, request_capacity;
 
 void __wrap_sim_trace(struct world *w, const char *format, ...);
+__typeof__(sim_origin_make) __real_sim_origin_make, __wrap_sim_origin_make;
 void __real_cache_answer(struct master *m, const struct moment *at, struct lease *l,
 			 struct reply *r);
 void __wrap_cache_answer(struct master *m, const struct moment *at, struct lease *l,
@@ -47,8 +62,8 @@ void __real_claim_applied(struct master *m, const struct moment *at, const struc
 			  const struct result *r);
 void __wrap_claim_applied(struct master *m, const struct moment *at, const struct open_call *c,
 			  const struct result *r);
-void __real_report_death_request(struct master *m, struct inbound *in);
-void __wrap_report_death_request(struct master *m, struct inbound *in);
+struct open_call *__real_call_pend(struct master *m, const struct inbound *in, uint64_t origin);
+struct open_call *__wrap_call_pend(struct master *m, const struct inbound *in, uint64_t origin);
 uint64_t __real_propose(struct master *m, const struct moment *at, struct entry *e);
 uint64_t __wrap_propose(struct master *m, const struct moment *at, struct entry *e);
 void __real_cell_apply(struct cell *c, const struct entry *e, struct outcome *o);
@@ -60,6 +75,13 @@ void __wrap_sim_trace(struct world *w, const char *format, ...)
 	(void)format;
 	is_over |= world != NULL && w != world;
 	world = w;
+}
+
+/* A restore applies entries to a copy of the state, before the restored cell's world exists. */
+bool __wrap_sim_origin_make(struct world *w, struct sim_origin *origin)
+{
+	is_over = true;
+	return __real_sim_origin_make(w, origin);
 }
 
 void step_record(const char *format, ...)
@@ -74,6 +96,76 @@ void step_record(const char *format, ...)
 	vprintf(format, arguments);
 	va_end(arguments);
 	putchar('\n');
+}
+
+/* ---- requests ------------------------------------------------------------------------------- */
+
+struct open_call *__wrap_call_pend(struct master *m, const struct inbound *in, uint64_t origin)
+{
+	const struct request *r = in->r;
+	const struct wire_acquire *a = r->kind == MESSAGE_OPEN ? &r->open.acquire : &r->acquire;
+	struct known_request q = {.epoch = m->epoch.n, .origin = origin, .kind = r->kind};
+
+	if (r->kind == MESSAGE_OPEN || r->kind == MESSAGE_ACQUIRE) {
+		q.is_shared = a->mode == WIRE_LOCK_SHARED;
+		q.delay_ns = a->lock_delay_ns < 0 ? CELL_LOCK_DELAY_DEFAULT_NS : a->lock_delay_ns;
+	}
+	if (r->kind == MESSAGE_CLAIM || r->kind == MESSAGE_EXTEND)
+		q.life_ns = r->claim.life_ns;
+	if (r->kind == MESSAGE_CLAIM)
+		q.is_shared = r->claim.mode == WIRE_LOCK_SHARED;
+	if (r->kind == MESSAGE_REPORT_DEATH)
+		q.skips_delay = r->report_death.skip_lock_delay;
+	GROW(requests, request_count, request_capacity);
+	requests[request_count++] = q;
+	return __real_call_pend(m, in, origin);
+}
+
+/* Returns NULL if no client has asked for the entry. */
+static struct known_request *request_of(const struct entry *e)
+{
+	for (uint32_t i = request_count; i-- > 0;) {
+		struct known_request *q = &requests[i];
+
+		if (q->epoch == e->origin_epoch.n && q->origin == e->origin_number)
+			return q;
+	}
+	return NULL;
+}
+
+static void acquisition_note(const struct entry *e, struct session_id session,
+			     struct handle_id handle)
+{
+	struct known_request *q = request_of(e);
+
+	CHECK(q != NULL);
+	/* A repeated request only gets the stored result. */
+	for (uint32_t i = 0; e->number != 0 && i < request_count; i++)
+		if (requests[i].session == session.n && requests[i].number == e->number)
+			return;
+	q->session = session.n;
+	q->handle = handle.n;
+	q->number = e->number;
+}
+
+/* Returns the request behind a hold that the entry has granted, or NULL for a Multi. */
+static const struct known_request *request_of_hold(const struct entry *e,
+						   const struct lock_holder *h)
+{
+	if (e->kind == ENTRY_MULTI && e->session.n == h->session.n)
+		return NULL;
+	for (uint32_t i = request_count; i-- > 0;)
+		if (requests[i].session == h->session.n && requests[i].handle == h->handle.n)
+			return &requests[i];
+	return NULL;
+}
+
+static int64_t requested_life_ms(const struct entry *e)
+{
+	const struct known_request *q = request_of(e);
+
+	CHECK(q != NULL);
+	return (q->life_ns + NS_PER_MS - 1) / NS_PER_MS;
 }
 
 /* ---- masters -------------------------------------------------------------------------------- */
@@ -107,30 +199,9 @@ void __wrap_claim_applied(struct master *m, const struct moment *at, const struc
 		    m->out.replies[before].reply.claim.left_ns / 1000, m->epoch.n);
 }
 
-static bool was_reported(struct session_id session)
-{
-	for (uint32_t i = 0; i < reported_count; i++)
-		if (reported[i] == session.n)
-			return true;
-	return false;
-}
-
-/* In an older data format, the entry for a reported death looks like an expiry. */
-void __wrap_report_death_request(struct master *m, struct inbound *in)
-{
-	const struct session_id session = in->r->report_death.session;
-
-	if (cell_meta(m->cell)->format < CELL_FORMAT_DEATHS && !was_reported(session)) {
-		CHECK(reported_count < KNOWN_MAX);
-		reported[reported_count++] = session.n;
-	}
-	__real_report_death_request(m, in);
-}
-
 static void proposal_record(const struct master *m, const struct entry *e)
 {
-	if (e->kind == ENTRY_SESSION_END && e->session_end.reason == SESSION_END_EXPIRED &&
-	    !was_reported(e->session))
+	if (e->kind == ENTRY_SESSION_END && e->session_end.reason == SESSION_END_EXPIRED)
 		step_record("propose_expiry s=" U, e->session.n);
 	if (e->kind == ENTRY_SESSION_UNMARK)
 		step_record("propose_unmark s=" U, e->session.n);
@@ -153,6 +224,13 @@ static void proposal_record(const struct master *m, const struct entry *e)
 /* A former master's proposals are void. They are not recorded, so applying one is forbidden. */
 uint64_t __wrap_propose(struct master *m, const struct moment *at, struct entry *e)
 {
+	struct known_request *q = request_of(e);
+
+	/* If the log had no room for a client's entry, it is proposed again with a new number. */
+	if (q != NULL) {
+		q->origin = __real_propose(m, at, e);
+		return q->origin;
+	}
 	if (m->epoch.n == epoch)
 		proposal_record(m, e);
 	return __real_propose(m, at, e);
@@ -160,23 +238,17 @@ uint64_t __wrap_propose(struct master *m, const struct moment *at, struct entry 
 
 /* ---- sessions ------------------------------------------------------------------------------- */
 
-static const char *end_name(const struct effect *f)
+static const char *end_name(const struct entry *e, const struct effect *f)
 {
-	switch (f->reason) {
-	case SESSION_END_CLOSED:
+	const struct known_request *q = request_of(e);
+
+	if (q != NULL && q->kind == MESSAGE_END_SESSION)
 		return "close";
-	case SESSION_END_REVOKED:
+	if (q != NULL && q->kind == MESSAGE_END_SESSION_OF)
 		return "end_by_operator";
-	case SESSION_END_IDLE:
-		return "end_idle";
-	case SESSION_END_DIED:
-		return "report_death m=1";
-	case SESSION_END_DIED_NO_DELAY:
-		return "report_death m=0";
-	case SESSION_END_EXPIRED:
-		break;
-	}
-	return was_reported(f->session) ? "report_death m=1" : "apply_expiry";
+	if (q != NULL && q->kind == MESSAGE_REPORT_DEATH)
+		return q->skips_delay ? "report_death m=0" : "report_death m=1";
+	return f->reason == SESSION_END_IDLE ? "end_idle" : "apply_expiry";
 }
 
 static void sessions_record(const struct cell *c, const struct entry *e, const struct outcome *o)
@@ -192,7 +264,7 @@ static void sessions_record(const struct cell *c, const struct entry *e, const s
 		    s->guest == NULL)
 			step_record("create_session s=" U " t=" D, s->id.n, s->lease_ns / 1000);
 		if (f->kind == EFFECT_SESSION_ENDING || f->kind == EFFECT_SESSION_ENDED)
-			step_record("%s s=" U, end_name(f), f->session.n);
+			step_record("%s s=" U, end_name(e, f), f->session.n);
 	}
 	if (o->result.error != ERROR_OK)
 		return;
@@ -233,6 +305,7 @@ static void claims_record(const struct cell *c, const struct entry *e, const str
 	}
 	if (!is_new)
 		return;
+	acquisition_note(e, r->session, CLAIM_HANDLE);
 	CHECK(claim_count < KNOWN_MAX);
 	claims[claim_count++] = r->session.n;
 	step_record("create_claim h=" U " r=" D, r->session.n, e->claim.clock_ms * 1000);
@@ -301,7 +374,8 @@ static void delays_record(const struct cell *c, const struct entry *e)
 	}
 }
 
-static void grant_record(const struct cell *c, const struct node *n, const struct lock_holder *h)
+static void grant_record(const struct cell *c, const struct entry *e, const struct node *n,
+			 const struct lock_holder *h)
 {
 	const struct known_hold known = {n->instance, bytes_hash(n->path), h->session.n, h->grant,
 					 cell_session(c, h->session)->claim != NULL};
@@ -311,19 +385,24 @@ static void grant_record(const struct cell *c, const struct node *n, const struc
 			return;
 	CHECK(hold_count < KNOWN_MAX);
 	holds[hold_count++] = known;
-	step_record("grant_%s %s s=" U " t=" D " token=" U,
-		    n->lock->mode == LOCK_SHARED ? "shared" : "exclusive", hold_words(&known),
-		    known.of_claim ? 0 : h->session.n, h->lock_delay_ns / 1000, n->lock->period.n);
+
+	const struct known_request *q = request_of_hold(e, h);
+	const bool is_shared = q != NULL ? q->is_shared : n->lock->mode == LOCK_SHARED;
+	const int64_t delay_ns = q != NULL ? q->delay_ns : h->lock_delay_ns;
+
+	step_record("grant_%s %s s=" U " t=" D " token=" U, is_shared ? "shared" : "exclusive",
+		    hold_words(&known), known.of_claim ? 0 : h->session.n, delay_ns / 1000,
+		    n->lock->period.n);
 }
 
-static void grants_record(const struct cell *c, uint64_t token_max)
+static void grants_record(const struct cell *c, const struct entry *e, uint64_t token_max)
 {
 	for (const struct node *n = cell_locked_after(c, 0); n != NULL;
 	     n = cell_locked_after(c, n->instance)) {
 		if (n->znode != NULL || n->lock->period.n > token_max)
 			continue;
 		for (uint32_t i = 0; i < n->lock->holder_count; i++)
-			grant_record(c, n, lock_holder_at(n->lock, i));
+			grant_record(c, e, n, lock_holder_at(n->lock, i));
 	}
 }
 
@@ -353,20 +432,22 @@ void __wrap_cell_apply(struct cell *c, const struct entry *e, struct outcome *o)
 	revision = cell_meta(c)->revision.n;
 	if (cell_meta(c)->claim_clock_ms != clock_ms)
 		step_record("log_clock r=" D, cell_meta(c)->claim_clock_ms * 1000);
+	if (entry_acquisition(e) != NULL && o->result.error == ERROR_OK)
+		acquisition_note(e, e->session, entry_acquisition(e)->handle);
 	sessions_record(c, e, o);
 	claims_record(c, e, &o->result);
 	/* A grant with an old token has joined shared holders, before the last of them left. */
-	grants_record(c, before);
+	grants_record(c, e, before);
 	hold_ends_record(c, e);
 	delays_record(c, e);
 	delays_note(c, before);
 	for (const struct effect *f = o->effects; f < o->effects + o->effect_count; f++)
 		if (f->kind == EFFECT_NODE_DELETED)
 			step_record("delete_node k=" U, bytes_hash(f->path));
-	grants_record(c, UINT64_MAX);
+	grants_record(c, e, UINT64_MAX);
 	renewed = claim_renewed(c, e, &o->result);
 	if (renewed != NULL)
 		step_record("renew_claim h=" U " r=" D " t=" D " n=" D, renewed->id.n,
-			    e->claim.clock_ms * 1000, e->claim.life_ms * 1000,
+			    e->claim.clock_ms * 1000, requested_life_ms(e) * 1000,
 			    renewed->claim->deadline_ms * 1000);
 }

@@ -355,6 +355,17 @@ void __wrap_acceptor_on_release(struct paxos *p, uint32_t from, const struct pax
 		record("release", p, (struct step){.ballot = m->ballot});
 }
 
+/* The most important reads count even if the master does not mark them. */
+static bool is_read(const struct master_reply *r)
+{
+	const enum message_kind kind = r->reply.kind;
+
+	return r->needs_lease || (r->reply.error == ERROR_OK &&
+				  (kind == MESSAGE_READ || kind == MESSAGE_GET_CONTENTS_AND_STAT ||
+				   kind == MESSAGE_GET_STAT || kind == MESSAGE_READ_DIR ||
+				   kind == MESSAGE_CHECK_SEQUENCER || kind == MESSAGE_KEEP_ALIVE));
+}
+
 static void reads_record(struct engine *e, const struct engine_output *out)
 {
 	if (out == NULL || !e->master_given)
@@ -363,7 +374,7 @@ static void reads_record(struct engine *e, const struct engine_output *out)
 	const struct master_reply *replies = master_output(e->master)->replies;
 
 	for (uint32_t i = 0; i < out->answer_count; i++)
-		if (replies[i].needs_lease && out->answers[i].reply == &replies[i].reply)
+		if (is_read(&replies[i]) && out->answers[i].reply == &replies[i].reply)
 			record("read", e->paxos, (struct step){.slot = e->applied});
 }
 
