@@ -54,7 +54,10 @@ inline end_claim(h) { C.is_live = false; C.is_collected = false; C.deadline = 0;
 	(C.deadline <= logged_clock || !C.is_collected || MISTAKE(expiry_ignores_deadline)))
 inline expire_claim(h) { must_be_over(h); end_claim(h) }
 
-/* The caller releases the claim, or an operator revokes it: apply_unclaim(), apply_revoke(). */
+/*
+ * The caller releases the claim, or an operator revokes it: apply_unclaim(), and apply_revoke() in
+ * cell/lock_ops.c.
+ */
 #define can_release_claim(h) (C.is_live)
 inline release_claim(h) { end_claim(h) }
 

@@ -41,7 +41,10 @@ inline begin_delay(h, k) {
 	K.is_delay_ending = K.is_delay_ending && MISTAKE(end_of_earlier_delay_counts)
 }
 
-/* end_hold() in cell/lock.c. */
+/*
+ * end_hold() in cell/lock.c. `failed` and `excepted` are part of the invariants: they say which
+ * ends require a lock-delay, and which are stated exceptions.
+ */
 inline end_hold(h, k, failed, excepted) {
 	/* A holder's lease ends before it loses the lock, unless it agrees or an operator acts. */
 	invariant(holder_stops_first, is_claim(h) || excepted || is_over(owner.client_lease));
@@ -51,7 +54,7 @@ inline end_hold(h, k, failed, excepted) {
 		:: H.mode == EXCLUSIVE -> K.owed_to_writer = H.delay
 		:: else -> K.owed_to_reader = larger(K.owed_to_reader, H.delay)
 		fi;
-		begin_delay(h, k)
+		if :: !MISTAKE(loss_starts_no_delay) -> begin_delay(h, k) :: else fi
 	:: else
 	fi;
 	K.holder_count--;

@@ -73,7 +73,8 @@ typedef Lock {
 
 	/* History, which survives the deletion of the node */
 	TOKEN fence;         /* the largest token so far */
-	TIME owed_to_writer, owed_to_reader /* fastest clock: the rest of lost holders' delays */
+	/* fastest clock: the rest of the lock-delay after a lost exclusive or shared hold */
+	TIME owed_to_writer, owed_to_reader
 }
 
 typedef Claim {

@@ -9,8 +9,11 @@
  * time, repeatedly or never, which covers loss, duplication, delay and reordering. An answer is
  * added to a set at the candidate or master, which may count any subset of the answers.
  *
+ * Here, a grant is a follower's promise to support only one master for some time.
+ *
  * Times are remaining times, and count down in true time. A grant of length L binds a follower for
- * at least L / (1 + drift), and lease_end() makes the master count on no more than that.
+ * at least L / (1 + drift), and the master counts on no more than that: lease_end() in
+ * libchubby/base/time.c.
  *
  * The arguments are a replica r, a ballot b, a slot s, a value v, a time t and a set of replicas q.
  * Ballots and slots begin at 1. A ballot or value of 0 means "none".
@@ -222,8 +225,8 @@ inline answer_grant(r, b) {
 	(OWNER.leads != b || MISTAKE(release_while_serving)))
 inline release(r) { R.bound = 0; R.granted = 0 }
 
-/* lease_computed() and engine_serves(). The master itself is one of the majority. The code also
- * waits for its epoch entry, which follows the recovered slots. */
+/* lease_computed() and engine_serves() in daemon/engine. The master itself is one of the majority.
+ * The code also waits for its epoch entry, which follows the recovered slots. */
 #define covers(m, x) (replica[m].covered[x] > 0)
 #define has_lease(m) (replica[m].leads != 0 && 1 + count(covers, m) >= MAJORITY)
 #define serves_from(m, s) \
