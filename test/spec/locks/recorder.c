@@ -7,6 +7,7 @@
  * requests. If they came from the state, a bug that stores a wrong one would hide itself.
  *
  * ZooKeeper's sessions and locks are not recorded, nor is the restored cell that follows some runs.
+ * Profiles without the master layer, such as `bare`, have no requests and cannot be recorded.
  */
 #include "recorder.h"
 
@@ -40,6 +41,7 @@ struct known_request {
 	enum message_kind kind;
 	bool is_shared, skips_delay;
 	int64_t delay_ns, life_ns;
+	uint64_t ends;                    /* the session that it asks to end */
 	uint64_t session, handle, number; /* set when it has acquired a lock, or begun to wait */
 };
 
@@ -114,8 +116,14 @@ struct open_call *__wrap_call_pend(struct master *m, const struct inbound *in, u
 		q.life_ns = r->claim.life_ns;
 	if (r->kind == MESSAGE_CLAIM)
 		q.is_shared = r->claim.mode == WIRE_LOCK_SHARED;
-	if (r->kind == MESSAGE_REPORT_DEATH)
+	if (r->kind == MESSAGE_END_SESSION)
+		q.ends = r->session.n;
+	if (r->kind == MESSAGE_END_SESSION_OF)
+		q.ends = r->end_session_of.session.n;
+	if (r->kind == MESSAGE_REPORT_DEATH) {
+		q.ends = r->report_death.session.n;
 		q.skips_delay = r->report_death.skip_lock_delay;
+	}
 	GROW(requests, request_count, request_capacity);
 	requests[request_count++] = q;
 	return __real_call_pend(m, in, origin);
@@ -242,13 +250,11 @@ static const char *end_name(const struct entry *e, const struct effect *f)
 {
 	const struct known_request *q = request_of(e);
 
-	if (q != NULL && q->kind == MESSAGE_END_SESSION)
-		return "close";
-	if (q != NULL && q->kind == MESSAGE_END_SESSION_OF)
-		return "end_by_operator";
-	if (q != NULL && q->kind == MESSAGE_REPORT_DEATH)
+	if (q == NULL || q->ends != f->session.n)
+		return f->reason == SESSION_END_IDLE ? "end_idle" : "apply_expiry";
+	if (q->kind == MESSAGE_REPORT_DEATH)
 		return q->skips_delay ? "report_death m=0" : "report_death m=1";
-	return f->reason == SESSION_END_IDLE ? "end_idle" : "apply_expiry";
+	return q->kind == MESSAGE_END_SESSION ? "close" : "end_by_operator";
 }
 
 static void sessions_record(const struct cell *c, const struct entry *e, const struct outcome *o)
@@ -387,6 +393,9 @@ static void grant_record(const struct cell *c, const struct entry *e, const stru
 	holds[hold_count++] = known;
 
 	const struct known_request *q = request_of_hold(e, h);
+
+	CHECK(q != NULL || e->kind == ENTRY_MULTI);
+
 	const bool is_shared = q != NULL ? q->is_shared : n->lock->mode == LOCK_SHARED;
 	const int64_t delay_ns = q != NULL ? q->delay_ns : h->lock_delay_ns;
 
