@@ -41,9 +41,9 @@ def handshakes(c: Any) -> int:
 def fail_master(c: Any, fleet: Fleet, fail: Callable[[int], None],
                 recover: Callable[[int], None]) -> Figures:
     master, figures = c.wait_master(), {}
+    began = time.monotonic()  # fail() returns only when the master has exited or stopped.
     fail(master)
     if isinstance(c, Cell):
-        began = time.monotonic()
         c.chubby("lock", "--timeout", "120", "/ls/local/newcomer", "--", "true", timeout=180)
         figures["seconds until a new client had a lock"] = time.monotonic() - began
     outlast_leases(fleet.count)
