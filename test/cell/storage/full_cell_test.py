@@ -1,7 +1,7 @@
 """No writer can exhaust replicas with 512 MiB of memory and 256 MiB of disk space.
 
 With --full 1, each kind of writer fills a cell of its own, at the default lease, and the test
-prints the figures of docs/sizing.md. Otherwise the writers share one cell, which large files
+prints the figures of docs/benchmarks.md. Otherwise the writers share one cell, which large files
 mostly fill.
 """
 import asyncio
