@@ -129,7 +129,7 @@ def site():
 
 def prepare_first_apply(s):
     """Follows the manual's steps that precede `kubectl apply` over a 0.4.0 installation."""
-    block, = (b for b in manual.blocks("docs/upgrades.md") if "YOUR-VALUES.yaml" in b)
+    block, = (b for b in manual.blocks("docs/compatibility.md") if "YOUR-VALUES.yaml" in b)
     s.c.shell(block.replace("YOUR-VALUES.yaml", s.values_file()))
     s.wait_for("the new certificates", lambda: s.cell.desk("sh", "-ec", "; ".join(
         f"chubby ls --timeout=5s --servers=chubby-{i}.chubby.svc:7401 /ls/berlin"
