@@ -6,7 +6,7 @@ from lib import cell as cells
 from lib.cases import case
 from lib.raw import Raw, User, pb
 
-MANUAL = pathlib.Path(__file__).resolve().parents[3] / "docs/access.md"
+MANUAL = pathlib.Path(__file__).resolve().parents[3] / "docs/limits.md"
 
 
 def reached(c):
