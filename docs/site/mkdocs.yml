@@ -36,6 +36,9 @@ nav:
       - Overview: README.md
       - Tour: docs/tour.md
       - Tutorial: docs/tutorial.md
+      - Consistency and guarantees: docs/semantics.md
+      - Glossary: docs/glossary.md
+      - Changelog: CHANGELOG.md
       - Installation:
           - Production cell: docs/install.md
           - docs/client-packages.md
@@ -43,24 +46,24 @@ nav:
           - docs/archive.md
           - docs/containers.md
           - docs/building.md
-      - Consistency and guarantees: docs/semantics.md
-      - Glossary: docs/glossary.md
-      - Changelog: CHANGELOG.md
   - Guides:
       - docs/locks.md
-      - docs/claims.md
-      - docs/per-key-locks.md
-      - docs/cleanup.md
       - docs/fencing.md
-      - docs/fences.md
-      - docs/fence-recipes.md
-      - docs/python-fencing.md
       - docs/failover.md
-      - docs/events.md
-      - docs/cache.md
       - docs/inspection.md
-      - docs/history.md
-      - docs/deadlocks.md
+      - More about locks:
+          - docs/claims.md
+          - docs/per-key-locks.md
+          - docs/cleanup.md
+          - docs/history.md
+          - docs/deadlocks.md
+      - Fences:
+          - docs/fences.md
+          - docs/fence-recipes.md
+          - docs/python-fencing.md
+      - Watches and caching:
+          - docs/events.md
+          - docs/cache.md
       - Recipes:
           - Overview: docs/recipes.md
           - docs/recipes/leader-election.md
@@ -91,21 +94,30 @@ nav:
           - docs/zookeeper-operations.md
   - Operate:
       - Overview: docs/operations.md
-      - docs/sizing.md
-      - docs/disk-space.md
-      - docs/membership.md
       - docs/backup.md
-      - docs/capacity.md
-      - docs/upgrades.md
-      - docs/restarts.md
-      - docs/probes.md
-      - docs/monitoring.md
-      - docs/status-page.md
-      - docs/alerts.md
-      - docs/metrics.md
+      - Planning:
+          - docs/sizing.md
+          - docs/large-fleets.md
+          - docs/capacity.md
+          - docs/disk-space.md
+          - docs/probes.md
+      - Maintenance:
+          - docs/membership.md
+          - docs/restarts.md
+          - docs/upgrades.md
+      - Monitoring:
+          - docs/monitoring.md
+          - docs/status-page.md
+          - docs/alerts.md
+          - docs/metrics.md
       - Kubernetes:
           - deploy/helm/chubby/README.md
-          - docs/kubernetes/*.md
+          - docs/kubernetes/platforms.md
+          - docs/kubernetes/security.md
+          - docs/kubernetes/resize.md
+          - docs/kubernetes/rollouts.md
+          - docs/kubernetes/restore.md
+          - docs/kubernetes/monitoring.md
       - Security:
           - docs/security.md
           - docs/access.md
@@ -116,6 +128,8 @@ nav:
           - docs/gray-failures.md
           - docs/rollback.md
   - Reference:
+      - docs/limits.md
+      - docs/compatibility.md
       - Commands and settings:
           - cli/*.1
           - daemon/chubbyd.8
