@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Each has a row in limit_report.c and in docs/access.md. */
+/* Each has a row in limit_report.c and in docs/limits.md. */
 enum limit_kind {
 	HIT_CONNECTIONS,
 	HIT_REFUSED_CONNECTIONS,

@@ -196,7 +196,7 @@ static void add_client_limits(const struct readings *v, struct web_metric_list *
 		struct web_metric *m =
 			web_counter(list, "limit_reached_total",
 				    "Times that a client reached a limit. The `limit` label "
-				    "[names the limit](access.md#reached-limits), "
+				    "[names the limit](limits.md#reached-limits), "
 				    "and the log names the client.",
 				    (double)limit_total(kind));
 
@@ -204,7 +204,7 @@ static void add_client_limits(const struct readings *v, struct web_metric_list *
 	}
 	web_counter(list, "limited_sessions_total",
 		    "Sessions rejected by the [per-client "
-		    "limit](access.md#per-client-limits) on open sessions.",
+		    "limit](limits.md#per-client-limits) on open sessions.",
 		    (double)v->calls.limited_sessions);
 	web_counter(list, "limited_new_sessions_total",
 		    "Sessions rejected by the per-client limit on new sessions per second.",
@@ -218,7 +218,7 @@ static void add_client_limits(const struct readings *v, struct web_metric_list *
 	web_gauge(list, "active_connections", "Client connections that carry a session or a call.",
 		  (double)v->net.active_connections);
 	web_gauge(list, "active_connections_limit",
-		  "Active connections that the [limit of open files](sizing.md#file-descriptors) "
+		  "Active connections that the [limit of open files](limits.md#file-descriptors) "
 		  "allows.",
 		  (double)v->net.active_connections_limit);
 	web_counter(list, "idle_connections_closed_total",
@@ -240,7 +240,7 @@ static void add_client_limits(const struct readings *v, struct web_metric_list *
 		    "as expired or untrusted.",
 		    (double)v->net.tls_rejected);
 	web_counter(list, "tls_slowed_total",
-		    "Times that a client was [throttled](access.md#connection-limits).",
+		    "Times that a client was [throttled](limits.md#connection-limits).",
 		    (double)v->net.tls_slowed);
 	web_counter(list, "tls_closed_total",
 		    "Connections closed because the client had too many, or did nothing "
