@@ -10,6 +10,7 @@ from typing import Any, Callable
 
 from fleet.holders import PROGRAMS, Fleet
 from lib import cases
+from lib.authorities import Authorities
 from lib.cell import Cell, wait_for
 
 LEASE_S = 12
@@ -20,6 +21,7 @@ STALL_S = 4
 NEWCOMERS = 1000
 SAMPLES = 1000
 RELOADED = "client-port were replaced"
+HANDSHAKES = "tls_handshakes_total"
 
 Figures = dict[str, float]
 
@@ -35,7 +37,7 @@ def outlast_leases(sessions: int = 0) -> None:
 
 def handshakes(c: Any) -> int:
     """Counts the completed TLS handshakes with clients."""
-    return sum(c.metrics(i)["tls_handshakes_total"] for i in c.first_machines())
+    return sum(c.metrics(i)[HANDSHAKES] for i in c.first_machines())
 
 
 def fail_master(c: Any, fleet: Fleet, fail: Callable[[int], None],
@@ -158,6 +160,33 @@ def rotate(c: Any, fleet: Fleet) -> Figures:
     return {}
 
 
+def renew_all(c: Any, authority: str) -> None:
+    c.pki("renew", c.tls_of("administrator"), "--pki", authority)
+    loaded = {i: c.log(i).count("were replaced") for i in c.first_machines()}
+    for i in loaded:
+        c.pki("renew", c.tls_of(i), "--pki", authority)
+        subprocess.run(["chown", "-R", f"--reference={c.directory(i)}", c.tls_of(i)], check=True)
+    for i, times in loaded.items():
+        c.wait_logged(i, "were replaced", times + 2)
+
+
+def replace_authorities(c: Any, fleet: Fleet) -> Figures:
+    """Rotates both CAs without restarts, so the third round rejects all connections at once."""
+    authorities = Authorities(c)
+    for authority in authorities.ca, authorities.next:
+        renew_all(c, authority)
+    before, began = {i: c.metrics(i)[HANDSHAKES] for i in c.first_machines()}, time.monotonic()
+    renew_all(c, authorities.alone)
+    wait_for("the holders to reconnect", lambda: any(
+        has_all_holders(c, i, fleet) and c.metrics(i)[HANDSHAKES] - count >= fleet.count
+        for i, count in before.items()), 4 * GRACE_S, interval=0.2)
+    figures = {"seconds until all were back": time.monotonic() - began,
+               "handshakes for each holder": (handshakes(c) - sum(before.values())) / fleet.count}
+    outlast_leases(fleet.count)
+    authorities.finish()
+    return figures
+
+
 def latency(c: Any, fleet: Fleet) -> Figures:
     """Times another client's locks."""
     us = sorted(map(int, subprocess.check_output([f"{PROGRAMS}/bystander", str(SAMPLES)],
@@ -174,4 +203,4 @@ EVENTS: dict[str, Callable[[Any, Fleet], Figures]] = {
     "burst": lambda c, fleet: burst(c, fleet, is_gated=False),
     "stampede": lambda c, fleet: burst(c, fleet, is_gated=True),
     "stall": kill_and_stall, "suspend": stall_beyond_lease,
-    "restart": restart_all, "rotate": rotate, "latency": latency}
+    "restart": restart_all, "rotate": rotate, "replace-ca": replace_authorities, "latency": latency}
