@@ -113,11 +113,18 @@ class Names:
             self.asked_at.setdefault(name, time.monotonic())
             if not self.silent and name not in self.silent_for:
                 found = name, None if self.error else self.dns.get(name)
-                threading.Timer(self.delay_s, self.send,
-                                (self.answer(question, found[1] or ""), client, found)).start()
+                reply = self.answer(question, found[1] or ""), client, found
+                if self.delay_s or not self.open.is_set():
+                    threading.Timer(self.delay_s, self.send_when_open, reply).start()
+                else:
+                    with contextlib.suppress(OSError):  # A firewall may reject the answer.
+                        self.send(*reply)
+
+    def send_when_open(self, *reply):
+        self.open.wait()
+        self.send(*reply)
 
     def send(self, answer, client, found):
-        self.open.wait()
         self.socket.sendto(answer, client)
         record_count, = struct.unpack_from(">H", answer, 6)
         if record_count or found[1] is None or found in self.answered_at:

@@ -109,7 +109,7 @@ def enter() -> None:
     check(LIBC.unshare(CLONE_NEWNS | CLONE_NEWNET))
     names_world.run("mount", "--make-rprivate", "/")
     create_network()
-    serve_names()
+    serve_names(names_world.names(), {i: address_of(i) for i in MACHINES})
     imitate_older_kernel()
 
 
@@ -129,9 +129,8 @@ def create_network() -> None:
     subprocess.run(["ip", "-batch", "-"], input="\n".join(lines), text=True, check=True)
 
 
-def serve_names() -> None:
-    names = names_world.names()
-    names.dns.update({name_of(i): address_of(i) for i in MACHINES})
+def serve_names(names: names_world.Names, addresses: dict[int, str]) -> None:
+    names.dns.update({name_of(i): address for i, address in addresses.items()})
     names.hosts({socket.gethostname(): CLIENTS})
     for file in pathlib.Path(names.at).iterdir():
         file.chmod(0o644)

@@ -1,4 +1,4 @@
-"""The system under test: five replicas with TLS and default settings, and two gateways.
+"""The system under test: five replicas in the production profile, and two gateways.
 
 Each machine has its own network namespace, volume and memory limit. A sixth machine is the spare
 for replacements. Methods take machine numbers, which differ from replica IDs after a replacement.
@@ -10,15 +10,18 @@ import os
 import re
 import shutil
 import subprocess
+import threading
 import time
 from typing import Any, Sequence
 
 from lib import cell as cells
+from lib import processes, production
 from lib.firewall import PacketFilter
 from lib.http_gateway import HttpGateway
 import replicas
 import world
 
+import name_server
 from timeline import PATIENCE_S
 
 MIB = 1 << 20
@@ -26,6 +29,8 @@ MEMORY_BYTES, DISK_BYTES = 512 * MIB, 256 * MIB
 MACHINES = range(1, replicas.COUNT + 2)
 HEALTHY_SYNC_S = 0.001  # The volumes are in memory, so the shim adds the latency of an SSD.
 SESSION_LEASE_S = 12  # This is the default of all clients.
+APPLICATIONS = (production.APPLICATION, "bystander", "fleet", "forgotten", "gateway", "neighbour",
+                "shop")
 LIMITED = ["prlimit", f"--data={MEMORY_BYTES}"]
 
 
@@ -46,11 +51,13 @@ class Gateway(HttpGateway):
 
 class Deployment(cells.Cell):
     def __init__(self, earlier: str) -> None:
+        production.select()
         self.network = world.Network(len(MACHINES))
+        self.names = name_server.start({i: world.address(i) for i in MACHINES})
+        self.dns_needed = threading.Lock()  # A client that starts has no addresses yet.
         super().__init__(
-            replicas.COUNT, tls=True, lease_ms=cells.DEFAULTS, web=False, started=False,
-            maker=f"{earlier}/daemon/chubbyd", inside=lambda i: self.network.inside(i) + LIMITED,
-            addresses=lambda i: (f"{world.address(i)}:7401", f"{world.address(i)}:7501"))
+            started=False, maker=f"{earlier}/daemon/chubbyd",
+            inside=lambda i: self.network.inside(i) + LIMITED)
         self.earlier_tool = f"{earlier}/cli/chubby"
         self.programs = dict.fromkeys(self.first_machines(), self.maker)
         self.ids = {i: i for i in self.first_machines()}  # the replica on each member machine
@@ -60,6 +67,12 @@ class Deployment(cells.Cell):
 
     def launch(self) -> None:
         self.start()
+        for i in self.ids:
+            assert self.disks[i].path in processes.proc(self.pid(i), "maps"), \
+                f"machine {i} has not loaded the shim that slows its disk"
+        self.chubby("put", f"/ls/local/acl/{production.APPLICATION}",
+                    "\n".join(f"spiffe://local/client/{name}" for name in APPLICATIONS),
+                    tls=self.tls_of("administrator"))
         self.gateways = [Gateway(self, f"gateway {n}") for n in (1, 2)]
         for gateway in self.gateways:
             gateway.start()
@@ -71,6 +84,9 @@ class Deployment(cells.Cell):
         for i in MACHINES:
             shutil.copytree(self.volume(i), self.path(f"kept-{i}"))
             world.run("umount", "--lazy", self.volume(i))
+
+    def usual_address(self, i: int, offset: int) -> str:
+        return f"{production.name_of(i)}:{7401 + offset}"
 
     def volume(self, i: int) -> str:
         return self.path(f"volume-{i}")
@@ -87,10 +103,10 @@ class Deployment(cells.Cell):
             shutil.move(f"{out}/{i}", self.directory(i))
 
     def start_by_hand(self, i: int, options: list[str], how: dict[str, Any]) -> None:
-        super().start_by_hand(
-            i, ["--listen-web", f"{world.address(i)}:7601", "--plaintext-web-beyond-loopback=yes"],
-            {"env": {"PATH": os.environ["PATH"], **cells.preloading(replicas.SHIM, {}),
-                     "CHAOS_CONTROL": self.disks[i].path}})
+        production.give_to(i, self.disks[i].path)
+        super().start_by_hand(i, options, {"env": {
+            "PATH": os.environ["PATH"], "CHAOS_CONTROL": self.disks[i].path,
+            **cells.preloading(production.public_copy(replicas.SHIM, self.data), {})}})
 
     def end(self, machines: Sequence[int], how: int) -> None:
         for i in machines:
@@ -141,6 +157,14 @@ class Deployment(cells.Cell):
             self.certificate(name)
         return dict(self.env, CHUBBY_TLS=self.tls_of(name))
 
+    def without_dns(self) -> list[str]:
+        """Returns the words before a command that is to find the machines in /etc/hosts."""
+        with open(self.path("hosts"), "w", encoding="ascii") as file:
+            file.writelines(f"{address} {name}\n" for name, address in self.names.dns.items())
+        return ["unshare", "--mount", "sh", "-c",
+                'umount /etc/hosts && mount --bind "$0" /etc/hosts && exec "$@"',
+                self.path("hosts")]
+
     def master_machine(self) -> int | None:
         master = self.master()
         return next((i for i, number in self.ids.copy().items() if number == master), None)
@@ -148,7 +172,8 @@ class Deployment(cells.Cell):
     def page(self, i: int, path: str) -> str:
         """Returns an empty text unless the machine answers with success."""
         try:
-            with cells.DIRECT.open(f"http://{world.address(i)}:7601{path}", timeout=2) as answer:
+            with self.web_client("observer").open(f"https://{self.web_at(i)}{path}",
+                                                  timeout=2) as answer:
                 return answer.read().decode()
         except OSError:
             return ""

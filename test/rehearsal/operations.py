@@ -8,7 +8,7 @@ import subprocess
 import time
 
 from lib import cell as cells
-from lib import members
+from lib import members, production
 
 from deployment import MACHINES, SESSION_LEASE_S, Gateway
 import neighbour
@@ -34,9 +34,11 @@ class Operations(Track):
     def play(self) -> None:
         if not self.timeline.over.wait(UPGRADE_AT * self.timeline.seconds):
             self.upgrade()
-            self.ca_rotation()
+            if not self.script.is_harsh:
+                self.ca_rotation()
             self.script.upgraded.set()
-            self.deal([self.rolling_restart, self.replacement, self.renewal, self.backup])
+            self.deal([self.rolling_restart, self.replacement, self.renewal, self.backup] +
+                      [self.ca_rotation] * (4 if self.script.is_harsh else 0))
 
     def restart(self, i: int) -> None:
         with self.script.reserved[i]:
@@ -84,8 +86,9 @@ class Operations(Track):
             c.lose_disk(old)
             r = json.loads(c.insist("member", "replace", str(c.ids.pop(old)), c.clients_at(new),
                                     c.peers_at(new), "--json"))
-            shutil.rmtree(c.tls_of(old))
-            c.certificate(new, "replica", str(r["replica"]), c.clients_at(new).partition(":")[0])
+            with self.script.busy["issuer"]:
+                shutil.rmtree(c.tls_of(old))
+                c.certificate(new, "replica", str(r["replica"]), production.name_of(new))
             run_chubbyd(c.inside(new), "join", "--data", c.directory(new), "--from", r["from"],
                         "--token", r["token"], "--tls", f"{c.tls_of(new)}/client-port")
             c.start(new)
@@ -100,18 +103,20 @@ class Operations(Track):
         self.certificate_days = days = 150 - self.certificate_days
         for name in set(os.listdir(c.tls_of(""))) - {"authority"}:
             c.pki("renew", c.tls_of(name), "--pki", authority, "--days", str(days))
+            if name.isdigit():
+                production.give_to(int(name), c.tls_of(name))
         for i in c.ids:
             cells.wait_for(f"machine {i} to load its new certificates",
                            lambda: c.certificate_days(i) == [days, days], PATIENCE_S, 0.5)
 
     def renewal(self) -> None:
-        with self.span("certificate renewal"):
+        with self.script.busy["issuer"], self.span("certificate renewal"):
             self.renew_all(self.c.tls_of("authority"))
 
     def ca_rotation(self) -> None:
         """The third round replaces all connections at once, so an operator would not start it
         during a fault. A holder that fails to reconnect loses its lock within one lease."""
-        with self.span(CA_ROTATION):
+        with self.script.busy["issuer"], self.span(CA_ROTATION):
             rotation = Rotation(self.c)
             for authority in rotation.ca, rotation.next:
                 self.renew_all(authority)

@@ -1,4 +1,5 @@
 """The rehearsal fails, for the expected reason, with these bugs of test/sim/mutants.txt."""
+import os
 import re
 import subprocess
 import tempfile
@@ -13,6 +14,7 @@ PLANTED = f"{BUILD}/test/rehearsal/planted"
 def fails_with(bugs, misbehaviour, reason):
     subprocess.run([f"{TOP}/test/chaos/plant", bugs, PLANTED], check=True)
     with tempfile.TemporaryDirectory() as room:
+        os.chmod(room, 0o711)  # The replicas have their own users.
         r = subprocess.run(
             ["env", f"TMPDIR={room}", f"{TOP}/test/rehearsal/run", "--minutes", "10", "--seed", "1",
              "--daemon", f"{PLANTED}/build/daemon/chubbyd", "--report", f"{PLANTED}/{bugs}.html",

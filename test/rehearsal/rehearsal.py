@@ -14,6 +14,7 @@ from crowd import Crowd
 from deployment import MACHINES, Deployment
 from disruptions import Faults, Neighbour
 from gauges import Gauges, Series
+from issuer import Issuer
 import neighbour
 from operations import Operations
 from script import KINDS, SPARED_MACHINES, Script
@@ -27,12 +28,12 @@ LEVEL_FROM_S = 30 * 60  # In a shorter run, the logs and histories are still fil
 
 
 class Rehearsal:
-    def __init__(self, c: Deployment, seconds: float, seed: int,
+    def __init__(self, c: Deployment, seconds: float, seed: int, is_harsh: bool,
                  commands: dict[str, list[str]]) -> None:
         self.c, self.timeline = c, Timeline(seconds)
         self.results: dict[str, str] = {}
         self.spared_logs: dict[int, int] = {}  # their lengths when the measurement of growth began
-        self.script = Script(c, self.timeline, seed)
+        self.script = Script(c, self.timeline, seed, is_harsh)
         self.gauges = Gauges(c, self.timeline)
         # The bystander and the storm inherit the environment.
         os.environ.update(c.client_env("bystander"))
@@ -48,7 +49,7 @@ class Rehearsal:
         self.tenants.start()
         self.caches.begin_pauses()
         timeline.began = time.monotonic()
-        self.script.start(Faults, Operations, Neighbour)
+        self.script.start(Faults, Operations, Neighbour, Issuer)
         while timeline.progress() < 1 and not timeline.over.wait(0.5):
             if not self.spared_logs and timeline.progress() > verdict.WINDOWS[0][0]:
                 self.spared_logs = {i: len(self.c.log(i)) for i in SPARED_MACHINES}
@@ -136,6 +137,9 @@ class Rehearsal:
         counts |= {neighbour.BEHAVIOURS[kind][1]: n for kind, n in self.script.effects.items()}
         counts |= {f"packets dropped by {kind}": n for kind, n in self.script.dropped.items()}
         counts["refusals of a removed CA"] = self.script.refusals
+        counts["failed DNS queries"] = self.script.failed_lookups
+        counts["logged expiries of a connection's certificate"] = sum(
+            self.c.log(i).count(" expired on ") for i in MACHINES)
         text = ", ".join(f"{kind} {count:,}" for kind, count in counts.items())
         assert self.script.upgraded.is_set() or self.timeline.failures, \
             "the run ended before the upgrade and the CA rotation were finished"

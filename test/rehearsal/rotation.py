@@ -1,27 +1,21 @@
-"""The CA directories of the procedure "Authorities" in docs/security.md, and the check that it
-locks out the old certificates."""
+"""Checks that a CA rotation locks out the old certificates."""
 from __future__ import annotations
 
 import os
-import pathlib
 import shutil
 import socket
 import ssl
+
+from lib.authorities import Authorities
 
 from deployment import Deployment
 from timeline import PATIENCE_S
 
 
-class Rotation:
+class Rotation(Authorities):
     def __init__(self, c: Deployment) -> None:
+        super().__init__(c)
         self.c = c
-        self.ca, self.next, self.alone = c.tls_of("authority"), c.path("next"), c.path("alone")
-        c.pki("init", self.next, "--cell", c.name)
-        shutil.copytree(self.next, self.alone)
-        for name in "clients-ca.crt", "peers-ca.crt":
-            for source, target in (self.ca, self.next), (self.alone, self.ca):
-                with open(f"{target}/{name}", "ab") as file:
-                    file.write(pathlib.Path(source, name).read_bytes())
         # These are never renewed. They trust both CAs, so only the replica can refuse.
         self.old_client, self.old_replica = c.path("old-client"), c.path("old-replica")
         c.pki("issue", "client", "forgotten", "--pki", self.ca, "--out", self.old_client)
@@ -53,13 +47,13 @@ class Rotation:
     def check_old_refused(self) -> int:
         """Tries both ports of every replica, and returns the number of refusals."""
         for i in self.c.ids:
-            self.c.refuses(os.EX_NOPERM, f"{self.c.tls_of(i)}/client-port/ca.crt", "ls",
+            self.c.refuses(os.EX_NOPERM, "it refuses the certificate in tls.crt", "ls",
                            "/ls/local", tls=self.old_client, servers=self.c.clients_at(i))
             assert not self.peer_port_accepts(i, self.old_replica), \
                 f"machine {i} still accepts a peer certificate of the old CA"
         return 2 * len(self.c.ids)
 
     def finish(self) -> None:
-        for directory in self.ca, self.next, self.old_client, self.old_replica:
+        super().finish()
+        for directory in self.old_client, self.old_replica:
             shutil.rmtree(directory)
-        os.rename(self.alone, self.ca)

@@ -1,4 +1,4 @@
-"""Schedules the faults, the operations and the bad neighbour, as three concurrent tracks.
+"""Schedules the faults, the operations, the bad neighbour and the issuer, as concurrent tracks.
 
 The faults and the operations each take at most one replica out of service, so a quorum always
 remains, except in a short network outage. Each track draws its steps from a shuffled deck, so that
@@ -23,6 +23,7 @@ from timeline import PATIENCE_S, Timeline
 
 SLOW_QUORUM, STARVED = "slow disks at a quorum", "replicas starved of CPU"
 PACKET_LOSS, NETWORK_OUTAGE, CA_ROTATION = "packet loss", "network outage", "CA rotation"
+DNS_FAILURE, SHORT_LIVES = "DNS failure", "short-lived certificates"
 GATEWAY_OUTAGES = "gateway crash", "gateway restart"
 # A restart would hide a leak, and a replica that falls far behind restarts to install a snapshot.
 # Two replicas and one gateway are therefore spared from restarts and individual faults after this
@@ -31,10 +32,11 @@ SPARE_FROM = 0.25
 SPARED_MACHINES = 1, 2
 KINDS = {
     "fault": ("crash", "partition", "gateway crash", "slow disk", SLOW_QUORUM, "thin link",
-              "thin links everywhere", STARVED, PACKET_LOSS, NETWORK_OUTAGE),
+              "thin links everywhere", STARVED, PACKET_LOSS, NETWORK_OUTAGE, DNS_FAILURE),
     "operation": ("upgrade", "rolling restart", "gateway restart", "replacement",
                   "certificate renewal", CA_ROTATION, "backup"),
     "neighbour": tuple(neighbour.BEHAVIOURS),
+    "issuer": (SHORT_LIVES,),
 }
 
 
@@ -67,6 +69,10 @@ class Track(abc.ABC):
                         return
                     step()
 
+    def await_upgrade(self) -> None:
+        while not self.script.upgraded.is_set() and not self.timeline.over.wait(0.5):
+            pass
+
     def spares(self) -> bool:
         return self.timeline.progress() > SPARE_FROM
 
@@ -95,8 +101,8 @@ class Track(abc.ABC):
 class Script:
     """Holds the state that the tracks share."""
 
-    def __init__(self, c: Deployment, timeline: Timeline, seed: int) -> None:
-        self.c, self.timeline, self.seed = c, timeline, seed
+    def __init__(self, c: Deployment, timeline: Timeline, seed: int, is_harsh: bool) -> None:
+        self.c, self.timeline, self.seed, self.is_harsh = c, timeline, seed, is_harsh
         self.reserved = {i: threading.Lock() for i in MACHINES}
         self.gateways = threading.Lock()  # One gateway always runs.
         self.busy = {track: threading.Lock() for track in KINDS}  # held during each step
@@ -104,6 +110,7 @@ class Script:
         self.threads: list[threading.Thread] = []
         self.effects = dict.fromkeys(neighbour.BEHAVIOURS, 0)
         self.dropped = {PACKET_LOSS: 0, NETWORK_OUTAGE: 0}  # in packets
+        self.failed_lookups = 0
         self.refusals = 0  # of certificates from a removed CA
         self.neighbour_env = c.client_env("neighbour")
         for directory in neighbour.LIMITED, neighbour.UNLIMITED:

@@ -138,7 +138,8 @@ class Tenants:
         path = f"{SHOP}/election"
         for _ in self.rounds(name, 1):
             asked_ns = time.monotonic_ns()
-            driver = self.driver(name, language, "lead", path, f"{SHOP}/checkpoint")
+            with self.c.dns_needed:
+                driver = self.driver(name, language, "lead", path, f"{SHOP}/checkpoint")
             token = int(driver.expect("work", "granted", len(LANGUAGES) * PATIENCE_S))
             with self.ledger.hold(path, name, asked_ns, token):
                 for _ in range(80):
@@ -153,9 +154,10 @@ class Tenants:
             assert driver.process.wait(PATIENCE_S) in (0, 143), "it did not shut down gracefully"
 
     def earlier_tool(self, name: str) -> None:
-        """A program that is never upgraded keeps its lock too."""
-        tool = Program([self.c.earlier_tool, "lock", f"{SHOP}/{name}", "--", "sh", "-c",
-                        "echo - granted $CHUBBY_FENCING_TOKEN; exec cat"], self.env)
+        """A program that is never upgraded keeps its lock too. Before 0.8.0, the tool could lose
+        it if DNS failed together with the master."""
+        tool = Program([*self.c.without_dns(), self.c.earlier_tool, "lock", f"{SHOP}/{name}", "--",
+                        "sh", "-c", "echo - granted $CHUBBY_FENCING_TOKEN; exec cat"], self.env)
         self.programs[name] = tool
         token = tool.granted("-")
         for _ in self.rounds(name, 1):
