@@ -102,7 +102,8 @@ def stop_reading() -> int:
                                  ("grpc.http2.bdp_probe", 0), tls=tls)
             stack.callback(connection.close)
             user = raw.User(connection)
-            read = raw.pb.GetContentsAndStatRequest(header=user.header(), handle=user.open(path))
+            read = raw.pb.GetContentsAndStatRequest(
+                header=user.header(), handle=user.open(path, change_acl=False))
             requests = [raw.pb.ClientEnvelope(call_id=n, get_contents_and_stat=read)
                         .SerializeToString() for n in range(1, 15)]
             session = connection.channel.stream_stream("/chubby.v1.Chubby/Session")
