@@ -50,7 +50,7 @@ static bool is_over;
 static uint64_t revision, epoch;
 static struct known_hold holds[KNOWN_MAX];
 static struct known_delay delays[KNOWN_MAX];
-static uint64_t claims[KNOWN_MAX];
+static uint64_t claims[KNOWN_MAX], claim_ids[KNOWN_MAX];
 static struct known_request *requests;
 static uint32_t hold_count, delay_count, claim_count, request_count, request_capacity;
 
@@ -301,18 +301,21 @@ static void claims_record(const struct cell *c, const struct entry *e, const str
 		const bool is_released = e->kind == ENTRY_REVOKE ||
 					 (e->kind == ENTRY_SESSION_END &&
 					  e->session.n == claims[i]) ||
-					 (e->kind == ENTRY_UNCLAIM && r->session.n == claims[i]);
+					 (e->kind == ENTRY_UNCLAIM && r->session.n == claims[i] &&
+					  bytes_hash(e->claim.id) == claim_ids[i]);
 
 		is_new &= r->session.n != claims[i];
 		if (cell_session(c, (struct session_id){claims[i]}) != NULL)
 			continue;
 		step_record("%s h=" U, is_released ? "release_claim" : "expire_claim", claims[i]);
 		claims[i] = claims[--claim_count];
+		claim_ids[i] = claim_ids[claim_count];
 	}
 	if (!is_new)
 		return;
 	acquisition_note(e, r->session, CLAIM_HANDLE);
 	CHECK(claim_count < KNOWN_MAX);
+	claim_ids[claim_count] = bytes_hash(e->claim.id);
 	claims[claim_count++] = r->session.n;
 	step_record("create_claim h=" U " r=" D, r->session.n, e->claim.clock_ms * 1000);
 }
@@ -339,6 +342,13 @@ static const char *hold_words(const struct known_hold *h)
 	return text;
 }
 
+/* Only these entries give up a hold. A cancellation, for example, must not. */
+static bool may_release(const struct entry *e)
+{
+	return e->kind == ENTRY_RELEASE || e->kind == ENTRY_CLOSE || e->kind == ENTRY_MULTI ||
+	       e->kind == ENTRY_NODE_DELETE;
+}
+
 static void hold_ends_record(const struct cell *c, const struct entry *e)
 {
 	for (uint32_t i = hold_count; i-- > 0;) {
@@ -352,10 +362,14 @@ static void hold_ends_record(const struct cell *c, const struct entry *e)
 				    h->of_claim ? 0 : h->session);
 		else if (h->of_claim)
 			step_record("recall_grant %s", hold_words(h));
-		else if (e->kind == ENTRY_REVOKE)
+		else if (e->kind == ENTRY_REVOKE &&
+			 e->revoke.grant.revision.n == h->grant.revision.n &&
+			 e->revoke.grant.index == h->grant.index)
 			step_record("revoke %s s=" U, hold_words(h), h->session);
-		else
+		else if (may_release(e))
 			step_record("release %s s=" U, hold_words(h), e->session.n);
+		else
+			step_record("take_back %s s=" U, hold_words(h), h->session);
 		holds[i] = holds[--hold_count];
 	}
 }
