@@ -67,10 +67,10 @@ extern "C" {
 #endif
 
 #define CHUBBY_VERSION_MAJOR 0
-#define CHUBBY_VERSION_MINOR 7
+#define CHUBBY_VERSION_MINOR 8
 #define CHUBBY_VERSION_PATCH 0
 
-/* The version of the library that is linked, "0.7.0". */
+/* The version of the library that is linked, "0.8.0". */
 CHUBBY_API const char *chubby_version(void);
 
 /* The numbers are those of the protocol and never change. */

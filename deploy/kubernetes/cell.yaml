@@ -177,7 +177,7 @@ spec:
       terminationGracePeriodSeconds: 3630
       containers:
         - name: chubbyd
-          image: "chubby:0.7.0"
+          image: "chubby:0.8.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -384,7 +384,7 @@ spec:
               - secret: {name: chubby-berlin-clients-trust, optional: true}
       containers:
         - name: chubby
-          image: "chubby:0.7.0"
+          image: "chubby:0.8.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
