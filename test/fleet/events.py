@@ -170,15 +170,18 @@ def renew_all(c: Any, authority: str) -> None:
         c.wait_logged(i, "were replaced", times + 2)
 
 
-def replace_authorities(c: Any, fleet: Fleet) -> Figures:
-    """Rotates both CAs without restarts, so the third round rejects all connections at once."""
+def replace_authorities(c: Any, fleet: Fleet, restarts: bool) -> Figures:
+    """Rotates both CAs. Without restarts, the third round rejects all connections at once."""
     authorities = Authorities(c)
     for authority in authorities.ca, authorities.next:
         renew_all(c, authority)
+    if restarts:
+        restart_each(c, fleet, asks=True)
     before, began = {i: c.metrics(i)[HANDSHAKES] for i in c.first_machines()}, time.monotonic()
     renew_all(c, authorities.alone)
     wait_for("the holders to reconnect", lambda: any(
-        has_all_holders(c, i, fleet) and c.metrics(i)[HANDSHAKES] - count >= fleet.count
+        has_all_holders(c, i, fleet) and
+        (restarts or c.metrics(i)[HANDSHAKES] - count >= fleet.count)
         for i, count in before.items()), 4 * GRACE_S, interval=0.2)
     figures = {"seconds until all were back": time.monotonic() - began,
                "handshakes for each holder": (handshakes(c) - sum(before.values())) / fleet.count}
@@ -203,4 +206,6 @@ EVENTS: dict[str, Callable[[Any, Fleet], Figures]] = {
     "burst": lambda c, fleet: burst(c, fleet, is_gated=False),
     "stampede": lambda c, fleet: burst(c, fleet, is_gated=True),
     "stall": kill_and_stall, "suspend": stall_beyond_lease,
-    "restart": restart_all, "rotate": rotate, "replace-ca": replace_authorities, "latency": latency}
+    "replace-ca": lambda c, fleet: replace_authorities(c, fleet, restarts=False),
+    "replace-ca-rolling": lambda c, fleet: replace_authorities(c, fleet, restarts=True),
+    "restart": restart_all, "rotate": rotate, "latency": latency}
