@@ -24,8 +24,8 @@ import (
 )
 
 // A Client is safe for use by many goroutines, and a program needs only one. It has one session
-// and one connection for each cell that it uses. In a large cell (docs/large-fleets.md), a client that
-// holds or awaits a lock also keeps an idle connection to each other replica.
+// and one connection for each cell that it uses. In a large cell (docs/large-fleets.md), a client
+// that holds or awaits a lock also keeps an idle connection to each other replica.
 type Client struct {
 	settings *settings
 	tasks    sync.WaitGroup // all goroutines of the client
