@@ -24,6 +24,9 @@
 #define TURN_NS (4 * NS_PER_S)
 /* An incumbent that has made progress within this time is slow, not dead. */
 #define PROGRESS_NS (400 * NS_PER_MS)
+/* The bounds of the pause after a PING that was answered. */
+#define PING_PAUSE_MIN_NS (1 * NS_PER_S)
+#define PING_PAUSE_MAX_NS (3 * NS_PER_S)
 
 static int64_t turn_ns(const struct connection *c, int64_t now_ns)
 {
@@ -92,11 +95,22 @@ static void incumbent_ping(struct connection *c, int64_t now_ns)
 	connection_due(c);
 }
 
+/* An answer to the PING shows that the replica is slow. If the whole fleet raced again at once, its
+ * PINGs and new connections would keep that replica overloaded. */
+static bool has_answered_ping(const struct connection *c, int64_t lease_end_ns, int64_t now_ns)
+{
+	const int64_t left_ns = lease_end_ns - c->pinged_ns;
+
+	return c->pinged_ns != 0 && c->heard_ns >= c->pinged_ns &&
+	       now_ns - c->pinged_ns < PING_PAUSE_MAX_NS &&
+	       (left_ns <= 0 || now_ns - c->pinged_ns < time_later(left_ns / 2, PING_PAUSE_MIN_NS));
+}
+
 void race_begin(struct connection *c, struct transport_user *u)
 {
 	const int64_t now_ns = clock_now_ns();
 
-	if (race_call_off(c) ||
+	if (race_call_off(c) || has_answered_ping(c, u->pace.lease_end_ns, now_ns) ||
 	    (c->heard_ns < c->recovered_ns &&
 	     now_ns < c->recovered_ns + reconnect_bound_ns(RECOVERY_NS, u->pace.lease_end_ns,
 							   c->recovered_ns)))

@@ -171,7 +171,8 @@ static void serve_until_readable(struct transport *t, int fd)
 		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
 }
 
-/* A replica that holds all calls until an election still answers handshakes, and PINGs. */
+/* A replica that holds all calls until an election still answers handshakes, and PINGs. After such
+ * an answer, it is left alone for a while. */
 static void test_a_ping_keeps_a_slow_connection(void **state)
 {
 	static const uint8_t settings[9] = {0, 0, 0, 4};
@@ -179,9 +180,10 @@ static void test_a_ping_keeps_a_slow_connection(void **state)
 	struct transport *t = transport_new();
 	struct transport_user *u = transport_user_new(t, state, false);
 	char address[32], received[4096];
-	int listener = silent_server(address), fd;
+	int listener = silent_server(address), fd, challenger;
 	const char *found;
 	ssize_t size;
+	int64_t raced_ns;
 
 	transport_enter(t);
 	transport_user_pace(u, large_cell);
@@ -192,8 +194,11 @@ static void test_a_ping_keeps_a_slow_connection(void **state)
 	while (transport_contact(u, address) != CONTACT_ESTABLISHED)
 		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
 	assert_int_equal(serve(t, 500 * NS_PER_MS), TRANSPORT_TIMEOUT);
+	raced_ns = clock_now_ns();
 	for (int i = 0; i < 3; i++)
 		transport_race(u, 1);
+	serve_until_readable(t, listener);
+	challenger = accept(listener, NULL, NULL);
 	assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
 	size = read(fd, received, sizeof(received));
 	found = memmem(received, (size_t)size, ping, sizeof(ping));
@@ -201,9 +206,18 @@ static void test_a_ping_keeps_a_slow_connection(void **state)
 	assert_int_equal(write(fd, acknowledgement, sizeof(ping)), sizeof(ping));
 	while (transport_contact(u, address) != CONTACT_ESTABLISHED)
 		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
+	while (poll((struct pollfd[]){{.fd = fd, .events = POLLIN},
+				      {.fd = listener, .events = POLLIN}},
+		    2, 0) == 0) {
+		transport_race(u, 1);
+		assert_int_equal(serve(t, 10 * NS_PER_MS), TRANSPORT_TIMEOUT);
+	}
+	assert_true(clock_now_ns() - raced_ns >= 3 * NS_PER_S);
+	serve_until_readable(t, listener);
 	transport_leave(t);
 	transport_user_end(u);
 	transport_free(t);
+	close(challenger);
 	close(fd);
 	close(listener);
 }
