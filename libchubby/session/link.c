@@ -9,6 +9,8 @@
 
 #define NO_ROOM_FIRST_NS (100 * NS_PER_MS)
 #define NO_ROOM_MOST_NS (4 * NS_PER_S)
+/* Covers the clock drift while the master holds a KeepAlive. */
+#define HELD_MARGIN_NS (500 * NS_PER_MS)
 
 /* ---- link ----------------------------------------------------------------------------------- */
 
@@ -311,6 +313,10 @@ static void kept_alive(struct session *s, const struct reply *r)
 	if (s->keepalive_immediate) {
 		link_timed(s, sent_ns);
 		s->vouched_ns = s->now_ns;
+	} else {
+		/* The only other sample may be an attach that has spent seconds in a queue. */
+		link_timed(s, sent_ns - HELD_MARGIN_NS +
+				      time_earlier(r->keep_alive.held_ns, s->now_ns - sent_ns));
 	}
 	s->keepalive_id = 0;
 	cell_kept_alive(s, r);

@@ -167,6 +167,28 @@ static void awaits_a_slow_master(void **state)
 	end(&c);
 }
 
+/* The time that an attach has spent in a queue must not delay the search after a later failure. */
+static void a_slow_attach_is_forgotten(void **state)
+{
+	struct client c;
+	struct connected l;
+	int64_t renewed;
+
+	(void)lose(&c, 1, NS_PER_S);
+	(void)until_asked(&c);
+	answer_question(&c, find(&c, SESSION_ASK)->question, "b:2", 4);
+	l.link = find(&c, SESSION_CONNECT)->link;
+	l.keepalive = sent(&c, MESSAGE_KEEP_ALIVE)->call_id;
+	c.now += 6 * NS_PER_S;
+	kept_alive(&c, &l, 0, LEASE, 4);
+	c.now += 2 * NS_PER_S;
+	kept_alive(&c, &l, 2 * NS_PER_S, LEASE, 4);
+	renewed = c.now;
+	(void)until_asked(&c);
+	assert_true(c.now < renewed + LEASE / 6 * 5);
+	end(&c);
+}
+
 /* Whoever has a call under way, or begins one, does not wait. */
 static void with_a_call(void **state)
 {
@@ -235,6 +257,7 @@ int main(void)
 		cmocka_unit_test(pauses_end_within_the_lease),
 		cmocka_unit_test(one_handshake_at_a_time),
 		cmocka_unit_test(awaits_a_slow_master),
+		cmocka_unit_test(a_slow_attach_is_forgotten),
 		cmocka_unit_test(with_a_call),
 		cmocka_unit_test(a_few),
 		cmocka_unit_test(less_and_less),
