@@ -9,8 +9,6 @@
 
 #define NO_ROOM_FIRST_NS (100 * NS_PER_MS)
 #define NO_ROOM_MOST_NS (4 * NS_PER_S)
-/* Covers the clock drift while the master holds a KeepAlive. */
-#define HELD_MARGIN_NS (500 * NS_PER_MS)
 
 /* ---- link ----------------------------------------------------------------------------------- */
 
@@ -126,6 +124,15 @@ void link_timed(struct session *s, int64_t sent_ns)
 	s->quickest_ns = time_earlier(s->quickest_ns, s->now_ns - sent_ns);
 }
 
+/* The only sample may be an attach that has spent seconds in a queue. The limit keeps it from
+ * delaying the search for another master until the lease is over. */
+int64_t link_round_trip_ns(const struct session *s)
+{
+	const int64_t most_ns = s->lease_told_ns > 0 ? s->lease_told_ns / 8 : TIME_NEVER;
+
+	return s->quickest_ns != TIME_NEVER ? time_earlier(s->quickest_ns, most_ns) : 0;
+}
+
 /* The time at which a link counts as silent. A master answers these questions at once, whatever
  * its disk does, but the answer of a distant master takes longer. */
 int64_t link_silent_at(const struct session *s)
@@ -141,8 +148,7 @@ int64_t link_silent_at(const struct session *s)
 	}
 	if (since_ns < s->link_moved_ns)
 		since_ns = s->link_moved_ns;
-	return since_ns + SESSION_SILENT_NS + crowd_queue_ns(s, since_ns) +
-	       (s->quickest_ns != TIME_NEVER ? s->quickest_ns : 0);
+	return since_ns + SESSION_SILENT_NS + crowd_queue_ns(s, since_ns) + link_round_trip_ns(s);
 }
 
 bool session_doubts_link(const struct session *s, int64_t now_ns, uint64_t *ret_link)
@@ -313,10 +319,6 @@ static void kept_alive(struct session *s, const struct reply *r)
 	if (s->keepalive_immediate) {
 		link_timed(s, sent_ns);
 		s->vouched_ns = s->now_ns;
-	} else {
-		/* The only other sample may be an attach that has spent seconds in a queue. */
-		link_timed(s, sent_ns - HELD_MARGIN_NS +
-				      time_earlier(r->keep_alive.held_ns, s->now_ns - sent_ns));
 	}
 	s->keepalive_id = 0;
 	cell_kept_alive(s, r);

@@ -306,7 +306,7 @@ void session_message(struct session *s, int64_t now_ns, uint64_t link, uint64_t 
  * gets more. */
 static int64_t patience_ns(const struct session *s, int64_t near_ns)
 {
-	return near_ns + (s->quickest_ns != TIME_NEVER ? s->quickest_ns : 0);
+	return near_ns + link_round_trip_ns(s);
 }
 
 /* The master answers a held KeepAlive when the renewal is due. If that answer is late by a

@@ -338,6 +338,7 @@ int64_t link_silent_at(const struct session *s);
 /* Notes how long the master took for an answer that it gives at once. The question was sent at
  * `sent_ns`. */
 void link_timed(struct session *s, int64_t sent_ns);
+int64_t link_round_trip_ns(const struct session *s);
 /* Takes the answer to the attach or to a KeepAlive. */
 void link_answered(struct session *s, const struct reply *r);
 void link_pushed(struct session *s, const struct reply *r);

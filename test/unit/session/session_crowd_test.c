@@ -167,26 +167,25 @@ static void awaits_a_slow_master(void **state)
 	end(&c);
 }
 
-/* The time that an attach has spent in a queue must not delay the search after a later failure. */
-static void a_slow_attach_is_forgotten(void **state)
+/* However long its attach has queued, a session leaves a silent master while its lease lasts. */
+static void after_a_slow_attach(void **state)
 {
-	struct client c;
-	struct connected l;
-	int64_t renewed;
+	for (int i = 0; i < 2 * 8; i++) {
+		struct client c;
+		struct connected l;
 
-	(void)lose(&c, 1, NS_PER_S);
-	(void)until_asked(&c);
-	answer_question(&c, find(&c, SESSION_ASK)->question, "b:2", 4);
-	l.link = find(&c, SESSION_CONNECT)->link;
-	l.keepalive = sent(&c, MESSAGE_KEEP_ALIVE)->call_id;
-	c.now += 6 * NS_PER_S;
-	kept_alive(&c, &l, 0, LEASE, 4);
-	c.now += 2 * NS_PER_S;
-	kept_alive(&c, &l, 2 * NS_PER_S, LEASE, 4);
-	renewed = c.now;
-	(void)until_asked(&c);
-	assert_true(c.now < renewed + LEASE / 6 * 5);
-	end(&c);
+		(void)lose(&c, 1, NS_PER_S);
+		(void)until_asked(&c);
+		answer_question(&c, find(&c, SESSION_ASK)->question, "b:2", 4);
+		l.link = find(&c, SESSION_CONNECT)->link;
+		l.keepalive = sent(&c, MESSAGE_KEEP_ALIVE)->call_id;
+		c.s->may_hold = i % 2 == 1;
+		c.now += i / 2 * NS_PER_S;
+		kept_alive(&c, &l, 0, LEASE, 4);
+		(void)until_asked(&c);
+		assert_true(c.now < session_lease_end(c.s) - NS_PER_S);
+		end(&c);
+	}
 }
 
 /* Whoever has a call under way, or begins one, does not wait. */
@@ -257,7 +256,7 @@ int main(void)
 		cmocka_unit_test(pauses_end_within_the_lease),
 		cmocka_unit_test(one_handshake_at_a_time),
 		cmocka_unit_test(awaits_a_slow_master),
-		cmocka_unit_test(a_slow_attach_is_forgotten),
+		cmocka_unit_test(after_a_slow_attach),
 		cmocka_unit_test(with_a_call),
 		cmocka_unit_test(a_few),
 		cmocka_unit_test(less_and_less),
