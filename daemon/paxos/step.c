@@ -138,7 +138,9 @@ void paxos_step(struct paxos *p, int64_t now_ns, struct replica_id from,
 		return;
 	p->peers[member].heard_ns = now_ns;
 	p->peers[member].chosen = m->chosen;
-	if (m->kind == PAXOS_GREET || m->kind == PAXOS_GREET_STATE || m->kind == PAXOS_REFUSAL)
+	/* The refusal of an earlier ballot says nothing about the accepts that follow it. */
+	if (m->kind == PAXOS_GREET || m->kind == PAXOS_GREET_STATE ||
+	    (m->kind == PAXOS_REFUSAL && !ballot_less(m->ballot, p->durable.promised)))
 		p->peers[member].discards_ns = now_ns;
 	if (m->write_ns != 0)
 		disk_reported(&p->peers[member], m->write_ns);

@@ -66,11 +66,57 @@ static void test_follower_still_refused_a_new_master(void **state)
 	net_free(n);
 }
 
+struct slow_link {
+	uint32_t follower, accepts;
+	struct paxos_message acknowledgement;
+};
+
+/* Heartbeats pass, but the values are still on their way. */
+static bool hold_values(struct net *n, uint32_t from, uint32_t to, const struct paxos_message *m)
+{
+	struct slow_link *l = n->context;
+
+	if (from == l->follower && m->kind == PAXOS_HEARTBEAT_ACK)
+		l->acknowledgement = *m;
+	l->accepts += to == l->follower && m->kind == PAXOS_ACCEPT;
+	return m->kind == PAXOS_ACCEPT;
+}
+
+/* A slow link still delivers accepts of an earlier ballot. If each refusal of those repeated all
+ * open slots, the link would never catch up. */
+static void test_refusals_of_an_earlier_ballot(void **state)
+{
+	struct net *n = cell();
+	const uint32_t master = net_master(n);
+	struct slow_link l = {.follower = master % 3 + 1};
+
+	n->context = &l;
+	n->lose = hold_values;
+	propose_large(n, master);
+	net_run(n, 2 * NET_HEARTBEAT_NS);
+	assert_int_equal(l.accepts, 1);
+	for (int i = 0; i < 5; i++) {
+		struct paxos_message refusal = l.acknowledgement;
+
+		refusal.kind = PAXOS_REFUSAL;
+		refusal.promised = refusal.ballot;
+		refusal.ballot.round--;
+		paxos_step(n->nodes[master].p, net_local_ns(n, master),
+			   (struct replica_id){l.follower}, &refusal);
+		net_collect(n, master);
+		net_run(n, NET_HEARTBEAT_NS);
+	}
+	assert_int_equal(net_master(n), master);
+	assert_int_equal(l.accepts, 1);
+	net_free(n);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_follower_was_not_yet_vetted),
 		cmocka_unit_test(test_follower_still_refused_a_new_master),
+		cmocka_unit_test(test_refusals_of_an_earlier_ballot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
