@@ -53,7 +53,7 @@ flips_mutants_exe = executable('flips-mutants', flips_main,
   c_args: '-DCUTS_MUTANTS', dependencies: [engine_dep, sqlite_dep, threads_dep])
 test('store-scenarios-planted', cuts_mutants_exe, args: ['--planted'], suite: ['unit', 'slow'], timeout: 120)
 test('store-mutants', find_program('mutants'), args: [cuts_mutants_exe, flips_mutants_exe],
-  suite: 'nightly', timeout: 1800)
+  suite: 'nightly', timeout: 1800, priority: 1)
 
 # Memory runs out: of each allocation in turn. nanopb allocates nothing, since no field is a pointer.
 starve_args = ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc']
