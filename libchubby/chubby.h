@@ -14,8 +14,8 @@
  *
  * A session connects this process with the cell. A thread of the library renews it with KeepAlives.
  * While it cannot, the session is in *jeopardy*: calls wait, and the application is told. When the
- * cell answers within the grace period the session is *safe* again and nothing was lost. Otherwise
- * it has *expired*, and all its locks are lost.
+ * cell answers within the grace period the session is *safe* again, and keeps every lock that was
+ * not revoked. Otherwise it has *expired*, and all its locks are lost.
  *
  * A session without an open handle has nothing to lose, and does not expire. In jeopardy each call
  * waits as long as the grace period, and then returns UNAVAILABLE; the session is safe again
@@ -133,7 +133,7 @@ struct chubby;
 
 enum chubby_session_event {
 	CHUBBY_SESSION_JEOPARDY = 1,      /* the lease ran out on this side; calls wait */
-	CHUBBY_SESSION_SAFE = 2,          /* the cell answered: nothing was lost */
+	CHUBBY_SESSION_SAFE = 2,          /* the cell answered: test each lock again */
 	CHUBBY_SESSION_EXPIRED_EVENT = 3, /* the session and its locks are gone for good */
 };
 

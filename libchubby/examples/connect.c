@@ -16,7 +16,7 @@ static void on_session(void *context, enum chubby_session_event event, enum chub
 		fprintf(stderr, "%s: the cell is silent; no lock can be relied on\n", program);
 		break;
 	case CHUBBY_SESSION_SAFE:
-		fprintf(stderr, "%s: the cell answered in time; nothing was lost\n", program);
+		fprintf(stderr, "%s: the cell answered in time; test the locks again\n", program);
 		break;
 	case CHUBBY_SESSION_EXPIRED_EVENT:
 		fprintf(stderr, "%s: the session is over: %s\n", program, chubby_code_text(reason));
