@@ -397,9 +397,9 @@ def under_the_tool() -> None:
 def for_a_while() -> None:
     """the page's process that holds a lock for another one: with a token, and until that ends"""
     with cells.Cell(replicas=1) as c:
-        holds, gives_back = page()[1].split("...", 1)
-        script = (f"import subprocess\n{holds}\nprint(token, flush=True)\ninput()\n"
-                  f"assert holder.poll() is None\n...{gives_back}\nassert holder.returncode == 0\n")
+        work = "print(token, flush=True); input(); assert holder.poll() is None"
+        program = page()[1].replace("...", work, 1)
+        script = f"import subprocess\n{program}\nassert holder.returncode == 0\n"
         tools = f"{os.path.dirname(cells.CHUBBY)}:{os.environ['PATH']}"
         tokens = []
         for ends in "in order", "killed":
