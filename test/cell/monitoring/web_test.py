@@ -89,7 +89,10 @@ def deadlocks_are_drawn() -> None:
     cases.needs("chromium")
     with cells.Cell(1, tls=False) as c:
         web_scene.set_up_circles(raw.Raw(raw.master_of(c.servers)))
-        cells.wait_for("all waits", lambda: (seen(c, 1)["board"] or {}).get("awaited_count") == 13)
+        # The search ignores waits that have only just begun.
+        wanted = {"awaited_count": 13, "circle_count": 3}
+        cells.wait_for("all waits and circles",
+                       lambda: wanted.items() <= (seen(c, 1)["board"] or {}).items())
         page = browse(c, 1, "--dump-dom")
         circles, trees = words_of(page, "circle"), "\n".join(words_of(page, "tree"))
         assert "<img" not in page and "3 deadlocks among the clients" in page, page
