@@ -45,7 +45,8 @@ endforeach
 cell_programs += {'cancellations': executable('cancellations', 'costs/cancellations.c',
   dependencies: cell_dep)}
 cell_programs += {'told': executable('told', 'child/told.c')}
-zookeeper_mt = cc.find_library('zookeeper_mt', has_headers: 'zookeeper/zookeeper.h', required: false)
+# The header is not checked: Meson caches that failure, even after the package is installed.
+zookeeper_mt = cc.find_library('zookeeper_mt', required: false)
 cell_programs += {'zookeeper_client': zookeeper_mt.found() ? executable('zookeeper_client',
   'zookeeper/clients/client.c', dependencies: [zookeeper_mt, threads_dep]) : []}
 hold_libpq = dependency('libpq', method: 'pkg-config', include_type: 'system', required: false)
