@@ -37,6 +37,11 @@ class NamedCell(cells.Cell):
     def certify_replica(self, i: int) -> None:
         self.certificate(i, "replica", str(i), f"{name_of(i)},{SHARED_NAME},127.0.0.1")
 
+    def env_for(self, *arguments: str) -> dict[str, str]:
+        """Some commands of the tool look members up. Their questions would look like the driver's,
+        so they are sent over TCP, which the DNS server refuses."""
+        return {**super().env_for(*arguments), "RES_OPTIONS": "use-vc"}
+
 
 class NamedScene(Scene):
     """Moves this process to new network and mount namespaces. It must not have threads yet."""
@@ -131,12 +136,14 @@ class NamedScene(Scene):
         self.listen(i, f"127.0.2.{i}")
         return old
 
-    def add_replica(self) -> int:
-        """Returns a new member when it votes. No client connection is disturbed."""
+    def add_replica(self, resolved_s: float) -> int:
+        """Returns a new member when it votes. The driver must look it up within `resolved_s`, and
+        before it starts: its promotion begins a new epoch, which makes every client search."""
         new, cell = len(self.relays) + 1, self.cell
         self.listen(new, f"127.0.1.{new}")
         cell.certify_replica(new)
         added = self.tool("member", "add", cell.clients_at(new), cell.peers_at(new), "--json")
+        self.wait_resolved(resolved_s)
         subprocess.run([cells.CHUBBYD, "join", "--data", cell.directory(new), "--from",
                         self.direct(), "--token", json.loads(added.stdout)["token"],
                         *cell.tls_options(new)[:2]], check=True, timeout=ANSWER_S)

@@ -117,8 +117,8 @@ def joined_member(command: list[str]) -> None:
     """a holder reaches a master that has joined after its last search, while DNS is silent"""
     with NamedScene().playing() as s:
         d, token = hold(s, command, [name_of(s.master())])
-        new = s.add_replica()
-        s.wait_resolved(REFRESH_S / 2)
+        time.sleep(2 * FIRST_LOOKUP_S)  # The timer of the first lookups must not see the member.
+        new = s.add_replica(REFRESH_S / 2)
         s.names.silent = True
         s.hand_over(new)
         s.assert_reconnects(d, token)
@@ -133,8 +133,7 @@ if CLIENT is CLIENTS["c"]:
                 s.cell, "--servers", f"{name_of(s.master())}:{PORT}") as g:
             assert g.call("PUT", PATH, id="first", life="10m")[0] == 200
             s.wait_resolved(REFRESH_S / 2)
-            new = s.add_replica()
-            s.wait_resolved(REFRESH_S / 2)
+            new = s.add_replica(REFRESH_S / 2)
             s.names.silent = True
             s.hand_over(new)
             cells.wait_for("the gateway to reach the new master",
@@ -253,6 +252,27 @@ def other_cell(command: list[str]) -> None:
         assert_passes_over(s, command, [master])
         # A master that its clients cannot reach hands over, which would hide the fault.
         cases.assert_timely(s.master() == master, "there was an election")
+
+
+@nightly_case
+def stale_dns(command: list[str]) -> None:
+    """the same holds if DNS itself still gives that address for a while"""
+    with NamedScene(tls=False, master_lease_ms=cells.LEASE_MS).playing() as s, \
+            cells.Cell(1, tls=False, web=False) as other:
+        master = s.master()
+        d, token = hold(s, command, MEMBERS)
+        stale = s.address_of(master)
+        old = s.move(master)
+        s.names.dns[name_of(master)] = stale
+        old.to, old.accepted, old.returned = other.base + 1, 0, 0
+        old.mend()
+        cells.wait_for("a response of the other cell", lambda: old.accepted and old.returned)
+        time.sleep(LATE_S)  # A driver need not show that it has rejected the answer.
+        s.names.dns[name_of(master)] = s.address_of(master)
+        s.assert_reconnects(d, token)
+        assert not other.locks(), cases.violated(f"the other cell has granted {other.locks()}")
+        cases.assert_timely(s.master() == master, "there was an election")
+        assert_exits(d)
 
 
 @case
