@@ -1,8 +1,8 @@
 """The scene of names_test.py: a cell whose members have DNS names, in a private network.
 
 Replica i advertises lock<i>.test, which leads to a relay. A replica therefore moves to another
-address without a restart. The replicas and the judge use literal addresses, so that every DNS
-question comes from the driver.
+address without a restart. The replicas use literal addresses, and the judge uses other names,
+so that every DNS question about lock<i>.test comes from the driver.
 """
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ from suite import USUAL_S
 PORT = 7401
 REPLICAS = 1, 2, 3
 SHARED_NAME = "cell.test"  # Every replica's certificate also has this name.
+TOOL_DOMAIN = "tool"
 DOWN = "127.0.1.200/29"  # Packets to these addresses are dropped.
 # A resolver asks for IPv4 and IPv6 addresses separately, within this time.
 BOTH_FAMILIES_S = 0.2
@@ -38,9 +39,8 @@ class NamedCell(cells.Cell):
         self.certificate(i, "replica", str(i), f"{name_of(i)},{SHARED_NAME},127.0.0.1")
 
     def env_for(self, *arguments: str) -> dict[str, str]:
-        """Some commands of the tool look members up. Their questions would look like the driver's,
-        so they are sent over TCP, which the DNS server refuses."""
-        return {**super().env_for(*arguments), "RES_OPTIONS": "use-vc"}
+        """Some commands of the tool look members up. A search domain marks their questions."""
+        return {**super().env_for(*arguments), "LOCALDOMAIN": TOOL_DOMAIN, "RES_OPTIONS": "ndots:2"}
 
 
 class NamedScene(Scene):
@@ -124,7 +124,7 @@ class NamedScene(Scene):
 
     def listen(self, i: int, address: str) -> None:
         self.relays[i] = Relay(self.cell.base + i, PORT, host=address)
-        self.names.dns[name_of(i)] = address
+        self.names.dns[name_of(i)] = self.names.dns[f"{name_of(i)}.{TOOL_DOMAIN}"] = address
 
     def power_off(self, *addresses: str) -> None:
         self.down += addresses

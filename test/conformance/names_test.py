@@ -114,7 +114,7 @@ def learned_members(command: list[str]) -> None:
 
 @case
 def joined_member(command: list[str]) -> None:
-    """a holder reaches a master that has joined after its last search, while DNS is silent"""
+    """a holder looks up a new member without a search, and later reaches it while DNS is silent"""
     with NamedScene().playing() as s:
         d, token = hold(s, command, [name_of(s.master())])
         time.sleep(2 * FIRST_LOOKUP_S)  # The timer of the first lookups must not see the member.
@@ -133,6 +133,7 @@ if CLIENT is CLIENTS["c"]:
                 s.cell, "--servers", f"{name_of(s.master())}:{PORT}") as g:
             assert g.call("PUT", PATH, id="first", life="10m")[0] == 200
             s.wait_resolved(REFRESH_S / 2)
+            time.sleep(2 * FIRST_LOOKUP_S)  # As above.
             new = s.add_replica(REFRESH_S / 2)
             s.names.silent = True
             s.hand_over(new)
@@ -254,7 +255,7 @@ def other_cell(command: list[str]) -> None:
         cases.assert_timely(s.master() == master, "there was an election")
 
 
-@nightly_case
+@case
 def stale_dns(command: list[str]) -> None:
     """the same holds if DNS itself still gives that address for a while"""
     with NamedScene(tls=False, master_lease_ms=cells.LEASE_MS).playing() as s, \
