@@ -359,7 +359,7 @@ spec:
 # A Job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
-metadata: {name: chubby-setup-22a40a6d, namespace: "chubby"}
+metadata: {name: chubby-setup-f681acc3, namespace: "chubby"}
 spec:
   backoffLimit: 100
   template:
