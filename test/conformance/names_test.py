@@ -19,7 +19,7 @@ from lib.http_gateway import HttpGateway
 from lib.relay import Relay
 from names_scene import PORT, REPLICAS, SHARED_NAME, NamedScene, name_of
 from scene import ANSWER_S, PATH, Program, never
-from suite import CLIENT, LONGEST_S, SOURCE
+from suite import CLIENT, LONGEST_S, SOURCE, USUAL_S
 
 MEMBERS = [name_of(i) for i in REPLICAS]
 FIRST_LOOKUP_S, REFRESH_S = 1, 30
@@ -40,6 +40,17 @@ def hold(s: NamedScene, command: list[str], hosts: list[str]) -> tuple[Program, 
     token = d.lock("a")
     s.wait_resolved()
     return d, token
+
+
+def wait_past_first_lookups(s: NamedScene) -> None:
+    """Waits for two lease renewals. A client checks its first lookups again after one second, and
+    would notice a new member then. Renewals are further apart than that."""
+    relay, counts = s.relays[s.master()], set()
+
+    def has_renewed_twice() -> bool:
+        counts.add(relay.returned)
+        return len(counts) > 2
+    cells.wait_for("two lease renewals", has_renewed_twice, 2 * USUAL_S)
 
 
 def assert_exits(d: Program) -> None:
@@ -117,7 +128,7 @@ def joined_member(command: list[str]) -> None:
     """a holder looks up a new member without a search, and later reaches it while DNS is silent"""
     with NamedScene().playing() as s:
         d, token = hold(s, command, [name_of(s.master())])
-        time.sleep(2 * FIRST_LOOKUP_S)  # The timer of the first lookups must not see the member.
+        wait_past_first_lookups(s)
         new = s.add_replica(REFRESH_S / 2)
         s.names.silent = True
         s.hand_over(new)
@@ -133,7 +144,7 @@ if CLIENT is CLIENTS["c"]:
                 s.cell, "--servers", f"{name_of(s.master())}:{PORT}") as g:
             assert g.call("PUT", PATH, id="first", life="10m")[0] == 200
             s.wait_resolved(REFRESH_S / 2)
-            time.sleep(2 * FIRST_LOOKUP_S)  # As above.
+            wait_past_first_lookups(s)
             new = s.add_replica(REFRESH_S / 2)
             s.names.silent = True
             s.hand_over(new)
@@ -268,7 +279,10 @@ def stale_dns(command: list[str]) -> None:
         old.to, old.accepted, old.returned = other.base + 1, 0, 0
         old.mend()
         cells.wait_for("a response of the other cell", lambda: old.accepted and old.returned)
-        time.sleep(LATE_S)  # A driver need not show that it has rejected the answer.
+        for _ in range(2):  # The first lookup may have begun before that response arrived.
+            s.forget_questions()
+            cells.wait_for("another outdated answer",
+                           lambda: (name_of(master), stale) in s.names.answered_at, USUAL_S)
         s.names.dns[name_of(master)] = s.address_of(master)
         s.assert_reconnects(d, token)
         assert not other.locks(), cases.violated(f"the other cell has granted {other.locks()}")
