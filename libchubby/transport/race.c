@@ -24,9 +24,8 @@
 #define TURN_NS (4 * NS_PER_S)
 /* An incumbent that has made progress within this time is slow, not dead. */
 #define PROGRESS_NS (400 * NS_PER_MS)
-/* The bounds of the pause after a PING that was answered. */
-#define PING_PAUSE_MIN_NS (1 * NS_PER_S)
-#define PING_PAUSE_MAX_NS (3 * NS_PER_S)
+/* The pause after a PING that was answered, if the lease allows. */
+#define PING_PAUSE_NS (3 * NS_PER_S)
 
 static int64_t turn_ns(const struct connection *c, int64_t now_ns)
 {
@@ -102,8 +101,8 @@ static bool has_answered_ping(const struct connection *c, int64_t lease_end_ns, 
 	const int64_t left_ns = lease_end_ns - c->pinged_ns;
 
 	return c->pinged_ns != 0 && c->heard_ns >= c->pinged_ns &&
-	       now_ns - c->pinged_ns < PING_PAUSE_MAX_NS &&
-	       (left_ns <= 0 || now_ns - c->pinged_ns < time_later(left_ns / 2, PING_PAUSE_MIN_NS));
+	       now_ns - c->pinged_ns < PING_PAUSE_NS &&
+	       (left_ns <= 0 || now_ns - c->pinged_ns < left_ns / 2);
 }
 
 void race_begin(struct connection *c, struct transport_user *u)

@@ -172,7 +172,7 @@ static void serve_until_readable(struct transport *t, int fd)
 }
 
 /* A replica that holds all calls until an election still answers handshakes, and PINGs. After such
- * an answer, it is left alone for a while. */
+ * an answer, it is left alone for a while, but not until the end of the lease. */
 static void test_a_ping_keeps_a_slow_connection(void **state)
 {
 	static const uint8_t settings[9] = {0, 0, 0, 4};
@@ -182,6 +182,7 @@ static void test_a_ping_keeps_a_slow_connection(void **state)
 	char address[32], received[4096];
 	int listener = silent_server(address), fd, challenger;
 	const char *found;
+	struct reconnect_pace ending = large_cell;
 	ssize_t size;
 	int64_t raced_ns;
 
@@ -213,6 +214,18 @@ static void test_a_ping_keeps_a_slow_connection(void **state)
 		assert_int_equal(serve(t, 10 * NS_PER_MS), TRANSPORT_TIMEOUT);
 	}
 	assert_true(clock_now_ns() - raced_ns >= 3 * NS_PER_S);
+	raced_ns += 3 * NS_PER_S;
+	serve_until_readable(t, listener);
+	close(challenger);
+	challenger = accept(listener, NULL, NULL);
+	assert_int_equal(write(fd, acknowledgement, sizeof(ping)), sizeof(ping));
+	while (transport_contact(u, address) != CONTACT_ESTABLISHED)
+		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
+	ending.lease_end_ns = clock_now_ns() + 600 * NS_PER_MS;
+	transport_user_pace(u, ending);
+	assert_int_equal(serve(t, (ending.lease_end_ns - raced_ns) / 2), TRANSPORT_TIMEOUT);
+	transport_race(u, 1);
+	assert_int_not_equal(transport_contact(u, address), CONTACT_ESTABLISHED);
 	serve_until_readable(t, listener);
 	transport_leave(t);
 	transport_user_end(u);
