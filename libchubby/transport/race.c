@@ -95,14 +95,16 @@ static void incumbent_ping(struct connection *c, int64_t now_ns)
 }
 
 /* An answer to the PING shows that the replica is slow. If the whole fleet raced again at once, its
- * PINGs and new connections would keep that replica overloaded. */
+ * PINGs and new connections would keep that replica overloaded. The pause always lasts until the
+ * next PING is allowed, because a race without one would replace a connection that works. */
 static bool has_answered_ping(const struct connection *c, int64_t lease_end_ns, int64_t now_ns)
 {
 	const int64_t left_ns = lease_end_ns - c->pinged_ns;
 
 	return c->pinged_ns != 0 && c->heard_ns >= c->pinged_ns &&
 	       now_ns - c->pinged_ns < PING_PAUSE_NS &&
-	       (left_ns <= 0 || now_ns - c->pinged_ns < left_ns / 2);
+	       (left_ns <= 0 || now_ns - c->pinged_ns < left_ns / 2 ||
+		now_ns - c->heard_ns < PROGRESS_NS);
 }
 
 void race_begin(struct connection *c, struct transport_user *u)

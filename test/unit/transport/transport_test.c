@@ -184,7 +184,7 @@ static void test_a_ping_keeps_a_slow_connection(void **state)
 	const char *found;
 	struct reconnect_pace ending = large_cell;
 	ssize_t size;
-	int64_t raced_ns;
+	int64_t raced_ns, answered_ns;
 
 	transport_enter(t);
 	transport_user_pace(u, large_cell);
@@ -214,18 +214,29 @@ static void test_a_ping_keeps_a_slow_connection(void **state)
 		assert_int_equal(serve(t, 10 * NS_PER_MS), TRANSPORT_TIMEOUT);
 	}
 	assert_true(clock_now_ns() - raced_ns >= 3 * NS_PER_S);
-	raced_ns += 3 * NS_PER_S;
 	serve_until_readable(t, listener);
 	close(challenger);
 	challenger = accept(listener, NULL, NULL);
+	serve_until_readable(t, fd);
+	assert_int_equal(read(fd, received, sizeof(received)), sizeof(ping));
+	answered_ns = clock_now_ns();
 	assert_int_equal(write(fd, acknowledgement, sizeof(ping)), sizeof(ping));
 	while (transport_contact(u, address) != CONTACT_ESTABLISHED)
 		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
-	ending.lease_end_ns = clock_now_ns() + 600 * NS_PER_MS;
+	/* A race before the next PING is allowed would replace a connection that works. */
+	ending.lease_end_ns = clock_now_ns();
 	transport_user_pace(u, ending);
-	assert_int_equal(serve(t, (ending.lease_end_ns - raced_ns) / 2), TRANSPORT_TIMEOUT);
+	transport_race(u, 1);
+	assert_true(transport_contact(u, address) == CONTACT_ESTABLISHED ||
+		    clock_now_ns() - answered_ns >= 400 * NS_PER_MS);
+	ending.lease_end_ns += NS_PER_S;
+	transport_user_pace(u, ending);
+	assert_int_equal(serve(t, (ending.lease_end_ns - raced_ns - 3 * NS_PER_S) / 2),
+			 TRANSPORT_TIMEOUT);
 	transport_race(u, 1);
 	assert_int_not_equal(transport_contact(u, address), CONTACT_ESTABLISHED);
+	serve_until_readable(t, fd);
+	assert_int_equal(read(fd, received, sizeof(received)), sizeof(ping));
 	serve_until_readable(t, listener);
 	transport_leave(t);
 	transport_user_end(u);
