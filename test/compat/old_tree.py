@@ -35,7 +35,7 @@ C_PROGRAMS = {
     "watchers": "events/watchers.c",
     "../conformance/c_driver": "../conformance/drivers/c_*.c",
 }
-C_EXAMPLES = ["config", "contenders", "lock_all"]
+C_EXAMPLES = ["config", "contenders", "lock_all", "service"]
 
 
 def add_go(top: Path) -> None:
@@ -76,7 +76,7 @@ def fill(top: Path) -> None:
     (top / "build/libchubby").mkdir(parents=True)
     for path in NEW_BUILD:
         (top / "build" / path).symlink_to(Path(BUILD, path))
-    for path in "libchubby/python", "deploy/fencing":
+    for path in "libchubby/python", "deploy/fencing", "deploy/monitoring":
         (top / path).symlink_to(Path(TOP, path))
     add_go(top)
     shutil.copy(Path(__file__).with_name("java_launcher.py"), top / "test/lib/java.py")
