@@ -83,8 +83,9 @@ def fill(top: Path) -> None:
     for name, patterns in C_PROGRAMS.items():
         groups = [list(top.glob(f"test/cell/{p}")) for p in patterns.split()]
         compile_c(top, f"test/cell/{name}", sum(groups, []) if groups[0] else [])
-    compile_c(top, "test/cell/libstall_shim.so", [top / "test/cell/programs/stall_shim.c"],
-              "-shared", "-fPIC")
+    for name in "clock_shim", "stall_shim":
+        compile_c(top, f"test/cell/lib{name}.so", [top / f"test/cell/programs/{name}.c"],
+                  "-shared", "-fPIC")
     for name in C_EXAMPLES:
         compile_c(top, f"libchubby/examples/example_{name}",
                   list(top.glob(f"libchubby/examples/{name}.c")))
