@@ -141,10 +141,15 @@ static void fire_timers(struct replica *r)
 static void set_health(struct replica *r, int64_t now_ns)
 {
 	bool takes_part = engine_takes_part(r->engine) && !r->stop_asked;
-	struct replica_id leader = paxos_leader(engine_paxos(r->engine), now_ns);
+	const struct paxos *paxos = engine_paxos(r->engine);
+	struct replica_id leader = paxos_leader(paxos, now_ns);
 
 	net_health_set(r->net, takes_part && leader.n != 0,
 		       takes_part && replica_equal(leader, r->identity->self));
+	/* /master succeeds until the handover, even if a stop was requested: a balancer that uses
+	 * this check has no other replica to choose. */
+	web_master_until_set(r->web,
+			     engine_serves(r->engine, now_ns) ? paxos_lease_until(paxos) : 0);
 }
 
 /* In a new epoch, every session has to return to the master. */

@@ -55,6 +55,7 @@ struct web {
 	atomic_bool has_lookups;  /* so that the loop takes no mutex in vain */
 	struct board_text *board; /* NULL: none yet */
 	_Atomic int64_t asked_ns; /* when a page last asked for a board; 0: never */
+	_Atomic int64_t master_until_ns;
 };
 
 static enum MHD_Result respond_bytes(struct MHD_Connection *connection, unsigned status,
@@ -108,6 +109,17 @@ static enum MHD_Result health_check(struct MHD_Connection *connection, const str
 		return respond(connection, MHD_HTTP_OK, "text/plain", "ok\n");
 	snprintf(line, sizeof(line), "%s\n", objection);
 	return respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain", line);
+}
+
+/* Compares the lease with the clock, because a snapshot may be older than a whole lease. */
+static enum MHD_Result master_check(struct web *w, struct MHD_Connection *connection)
+{
+	const int64_t until_ns = atomic_load(&w->master_until_ns);
+
+	if (clock_now_ns() < until_ns)
+		return respond(connection, MHD_HTTP_OK, "text/plain", "ok\n");
+	return respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain",
+		       "this replica is not the master\n");
 }
 
 /* Returns why the replica takes no part, or `otherwise` if it does. */
@@ -422,6 +434,8 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 			       "this replica is starting; its log says what it is waiting for\n");
 	if (w->of_gateway)
 		return gateway_answer(w, connection, url);
+	if (strcmp(url, "/master") == 0)
+		return master_check(w, connection);
 	pthread_mutex_lock(&w->mutex);
 	s = w->snapshot;
 	pthread_mutex_unlock(&w->mutex);
@@ -444,8 +458,8 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 	if (w->metrics_only)
 		return respond(
 			connection, MHD_HTTP_NOT_FOUND, "text/plain",
-			"there are only /readyz, /healthz, /livez and /metrics, because this "
-			"replica has the setting web-pages = metrics\n");
+			"there are only /readyz, /healthz, /livez, /master and /metrics, because "
+			"this replica has the setting web-pages = metrics\n");
 	if (w->local_page && !is_over_loopback(caller.fd))
 		return respond(
 			connection, MHD_HTTP_NOT_FOUND, "text/plain",
@@ -475,8 +489,8 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 	}
 	return respond(
 		connection, MHD_HTTP_NOT_FOUND, "text/plain",
-		"there are /, /locks, /sessions, /space, /readyz, /healthz, /livez, /metrics, "
-		"/status.json and /history.json\n");
+		"there are /, /locks, /sessions, /space, /readyz, /healthz, /livez, /master, "
+		"/metrics, /status.json and /history.json\n");
 }
 
 /* Called when the headers are complete, then for each part of a body, and at its end. A client that
@@ -655,6 +669,12 @@ void web_publish_gateway(struct web *w, const struct web_gateway *gateway)
 	pthread_mutex_lock(&w->mutex);
 	w->gateway = *gateway;
 	pthread_mutex_unlock(&w->mutex);
+}
+
+void web_master_until_set(struct web *w, int64_t until_ns)
+{
+	if (w != NULL)
+		atomic_store(&w->master_until_ns, until_ns);
 }
 
 void web_close(struct web *w)

@@ -7,6 +7,7 @@
  *   /readyz       likewise, while it also votes, is caught up and hears from a master
  *   /livez        200 "ok" while the replica's loop turns
  *   /metrics      counters, gauges and histograms in the Prometheus text format
+ *   /master       200 "ok" while the replica serves as master, and its lease runs; otherwise 503
  *   /             the status page for people; /locks, /lock, /sessions, /session and /space are
  *                 its other views
  *   /status.json  what the overview shows
@@ -177,6 +178,9 @@ void web_review_roles(struct web *w, web_role_check *may_look, void *context);
 /* Copies the snapshot for the next pages. Any thread. */
 void web_publish(struct web *w, const struct web_snapshot *snapshot);
 void web_publish_gateway(struct web *w, const struct web_gateway *gateway);
+/* Sets the time of clock_now_ns() until which /master succeeds; 0: it fails. The time passes even
+ * if the loop hangs. This takes no lock, so the loop calls it in every turn. `w` may be NULL. */
+void web_master_until_set(struct web *w, int64_t until_ns);
 /* Returns whether a status page asked lately for what web_board() takes. `w` may be NULL: then
  * no. */
 bool web_watched(struct web *w, int64_t now_ns);

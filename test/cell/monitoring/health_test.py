@@ -1,6 +1,9 @@
 """What operators see of a cell that is slow, partitioned or not committing."""
+import contextlib
+import http.client
 import json
 import os
+import signal
 import subprocess
 import urllib.error
 
@@ -153,6 +156,66 @@ def partitioned_replica():
         c.heal()
         wait_ready(c)
         assert check(c, alone, "/healthz")[0] == 200
+
+
+def ask_master(c, replica, method="GET"):
+    """Sends a request for /master, and returns its connection."""
+    connection = http.client.HTTPConnection(c.web_at(replica), timeout=cases.HANG_S)
+    connection.request(method, "/master")
+    return connection
+
+
+def answer_of(connection):
+    with contextlib.closing(connection):
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+
+
+def wait_serving(c, replicas):
+    return cells.wait_for("/master to succeed", lambda: next(
+        (i for i in replicas if answer_of(ask_master(c, i))[0] == 200), None))
+
+
+@case
+def master_check():
+    """only the master passes /master, and a former one fails it before its successor passes"""
+    no = 503, "this replica is not the master\n"
+    with GrayCell(3, ["--stop-wait", "1m"], lease_ms=1000) as c:
+        with c.no_election():
+            master = wait_serving(c, c.first_machines())
+            answers = {i: [answer_of(ask_master(c, i, method)) for method in ("GET", "HEAD")]
+                       for i in c.first_machines()}
+        assert answers == {master: [(200, "ok\n"), (200, "")],
+                           **{i: [no, (503, "")] for i in c.others(master)}}, answers
+
+        c.chubby("handover", "from", str(master))
+        assert answer_of(ask_master(c, master)) == no
+
+        # The request waits in the kernel, and is answered before the replica hears of its peers.
+        master = wait_serving(c, c.others(master))
+        c.pause(master)
+        c.set_links(of=master, mtu=0)
+        waiting = ask_master(c, master)
+        wait_serving(c, c.others(master))
+        c.resume(master)
+        assert answer_of(waiting) == no
+        c.heal()
+
+        master = c.wait_whole()
+        c.set_links(of=master, mtu=0)
+        wait_serving(c, c.others(master))
+        assert answer_of(ask_master(c, master)) == no
+        c.heal()
+
+        # A master that waits to stop is not ready, but a balancer must keep its clients.
+        c.kill(c.others(c.wait_whole())[0])
+        c.wait_status("no spare replica", lambda s: s["master"] and s["tolerates"] == 0,
+                      cases.HANG_S)
+        master = wait_serving(c, c.expected())
+        os.kill(c.pid(master), signal.SIGTERM)
+        cells.wait_for("/readyz to fail", lambda: check(c, master, "/readyz")[0] == 503)
+        cases.assert_timely(answer_of(ask_master(c, master))[0] == 200, "the master has changed")
+        c.kill(*c.expected())
 
 
 @case

@@ -341,7 +341,7 @@ def metrics_alone():
     with cells.Cell(1, tls=False, options=["--web-pages", "metrics"]) as c:
         assert web_scene.Client(raw.Raw(raw.master_of(c.servers)), "host", "job", 1).lock("secret")
         cells.wait_for("the lock to be counted", lambda: metrics(c, 1)["chubby_locks_held"] == 1)
-        for path in ("/metrics", "/healthz", "/livez"):
+        for path in ("/metrics", "/healthz", "/livez", "/master"):
             with ask(c, 1, path) as answer:
                 assert b"secret" not in answer.read(), path
         for path in ("/", "/status.json", "/page.js", "/page.css", "/history.json?path=/secret",

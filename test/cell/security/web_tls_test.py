@@ -22,6 +22,7 @@ from lib.cases import case
 from lib.cell import CHUBBYD, DIRECT, TOP, wait_for
 
 PROBES = ("/healthz", "/readyz", "/livez")
+MASTER_ANSWERS = (200, "ok\n"), (503, "this replica is not the master\n")
 LOCK = "/ls/local/ledger"
 
 
@@ -114,6 +115,8 @@ def routes():
                     about = (i, who, route, status, body[:300])
                     if route in PROBES:
                         wait_for(about, lambda ask=(connection, route): get(*ask) == (200, "ok\n"))
+                    elif route == "/master":
+                        assert (status, body) in MASTER_ANSWERS, about
                     elif refusal:
                         assert status == 403 and refusal in body and "ledger" not in body, about
                     else:
@@ -211,6 +214,7 @@ def without_data():
         for who, allowed in ((None, False), ("team", False), ("administrator", True)):
             status, body = c.ask(who, "/readyz")
             assert status == 503 and ("cell init" in body) == allowed, body
+            assert c.ask(who, "/master") == MASTER_ANSWERS[1]
             assert c.ask(who, "/metrics")[0] == (200 if allowed else 403)
         c.stop()
         c.start(1, options=[*addresses, "--join", c.loopback(2)])

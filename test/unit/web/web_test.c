@@ -155,6 +155,22 @@ static void test_hangs(void **state)
 	assert_int_equal(ask(w, "/healthz", "localhost"), 503);
 }
 
+/* The snapshot names this replica as the master throughout, so only the lease decides. */
+static void test_master_check(void **state)
+{
+	struct world *w = *state;
+	const int64_t hour_ns = 3600 * NS_PER_S;
+
+	publish(w, clock_now_ns());
+	assert_int_equal(ask(w, "/master", "localhost"), 503);
+	web_master_until_set(w->web, clock_now_ns() + hour_ns);
+	assert_int_equal(ask(w, "/master", "locks.example.org"), 200);
+	web_master_until_set(w->web, 0);
+	assert_int_equal(ask(w, "/master", "localhost"), 503);
+	web_master_until_set(w->web, clock_now_ns());
+	assert_int_equal(ask(w, "/master", "localhost"), 503);
+}
+
 /* A proxy that passes on what the browser asked for. */
 static void test_strange_host(void **state)
 {
@@ -205,6 +221,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(test_one_connection, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_hangs, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_master_check, setup, teardown),
 		cmocka_unit_test(test_lookups_are_bounded),
 		cmocka_unit_test_setup_teardown(test_strange_host, setup, teardown),
 	};
