@@ -129,6 +129,8 @@ cell_tests = [
   ['async',            'nightly', 300, 'async'],
   ['away',             'cell',    200, 'holder'],
   ['backup',           'cell',    300, 'shelf_shim worker'],
+  ['balancer',         'cell',    400, ''],
+  ['balancer-long',    'soak',    600, 'bench_driver', 'balancer handover_benchmark'],
   ['bad_input',        'nightly', 180, ''],
   ['bad_input_cases',  'nightly', 180, ''],
   ['bad_input_rim',    'nightly', 180, ''],
