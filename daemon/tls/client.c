@@ -46,7 +46,9 @@ char *tls_client_new(const struct tls_client_files *files, struct tls_client **r
 
 	t->context = SSL_CTX_new(TLS_client_method());
 	CHECK(t->context != NULL);
-	CHECK(SSL_CTX_set_min_proto_version(t->context, TLS1_2_VERSION) == 1);
+	/* The system may want a newer version. */
+	if (SSL_CTX_get_min_proto_version(t->context) < TLS1_2_VERSION)
+		CHECK(SSL_CTX_set_min_proto_version(t->context, TLS1_2_VERSION) == 1);
 	SSL_CTX_set_verify(t->context, SSL_VERIFY_PEER, NULL);
 	SSL_CTX_set_mode(t->context,
 			 SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
@@ -110,12 +112,31 @@ static enum error result_of(struct tls_client *t, int status)
 		       : ERROR_UNAVAILABLE;
 }
 
-enum error tls_client_send(struct tls_client *t, struct bytes b, size_t *ret_size)
+/* Advances the handshake, and returns whether the server has proved its identity. */
+static bool is_authenticated(struct tls_client *t, enum error *ret_error)
 {
-	size_t size = 0;
 	int status;
 
 	ERR_clear_error();
+	status = SSL_do_handshake(t->connection);
+	*ret_error = result_of(t, status);
+	/* OpenSSL verifies nothing with an anonymous cipher, which openssl.cnf may allow. */
+	if (status == 1 && SSL_get0_peer_certificate(t->connection) == NULL) {
+		snprintf(t->trouble, sizeof(t->trouble), "it presented no certificate");
+		*ret_error = ERROR_UNAUTHENTICATED;
+	}
+	return status == 1 && *ret_error == ERROR_OK;
+}
+
+enum error tls_client_send(struct tls_client *t, struct bytes b, size_t *ret_size)
+{
+	size_t size = 0;
+	enum error e;
+	int status;
+
+	*ret_size = 0;
+	if (!is_authenticated(t, &e))
+		return e;
 	status = SSL_write_ex(t->connection, b.data, b.size, &size);
 	*ret_size = status == 1 ? size : 0;
 	return result_of(t, status);
@@ -125,9 +146,12 @@ enum error tls_client_receive(struct tls_client *t, uint8_t *room, size_t room_b
 			      size_t *ret_size)
 {
 	size_t size = 0;
+	enum error e;
 	int status;
 
-	ERR_clear_error();
+	*ret_size = 0;
+	if (!is_authenticated(t, &e))
+		return e;
 	status = SSL_read_ex(t->connection, room, room_bytes, &size);
 	*ret_size = status == 1 ? size : 0;
 	return result_of(t, status);

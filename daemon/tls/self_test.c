@@ -86,6 +86,8 @@ char *credentials_self_test(const struct credentials *c)
 	/* Clients have limits of their own for the length of a chain. */
 	if (client != NULL) {
 		SSL_CTX_set_max_cert_list(client, (long)CREDENTIALS_FILE_MAX_BYTES);
+		/* This client has no CAs, and VerifyMode in openssl.cnf may ask it to verify. */
+		SSL_CTX_set_verify(client, SSL_VERIFY_NONE, NULL);
 		/* The server may have to use groups that openssl.cnf forbids. */
 		(void)tls_policy_apply(client);
 	}

@@ -221,30 +221,33 @@ static enum taken authorities_take(SSL_CTX *context, const struct buffer *text)
 	return count > 0 ? TAKEN : b != NULL ? TAKEN_NOTHING : TAKEN_REFUSED;
 }
 
-/* Keeps the groups that openssl.cnf allows. This costs a key, so it is skipped without a policy. */
-static void groups_restrict(SSL_CTX *context, char groups[sizeof(TLS_GROUPS)])
+/* Keeps the groups that a client offers with this context, and returns false if it offers none of
+ * ours. `max_version` may be 0. */
+static bool groups_restrict(SSL_CTX *context, int max_version, char groups[sizeof(TLS_GROUPS)])
 {
-	SSL *probe = openssl.SSL_CTX_config(context, "system_default") == 1
-			     ? openssl.SSL_new(context)
-			     : NULL;
+	SSL *probe = openssl.SSL_new(context);
 	BIO *wire = probe != NULL ? openssl.BIO_new(openssl.BIO_s_mem()) : NULL;
+	bool offers = false;
 
 	if (wire != NULL) {
 		uint8_t *hello = mem_alloc(TLS_HELLO_MAX_BYTES);
 		int size;
 
+		(void)openssl.SSL_ctrl(probe, SSL_CTRL_SET_MAX_PROTO_VERSION, max_version, NULL);
 		openssl.SSL_set_bio(probe, openssl.BIO_new_mem_buf("", 0), wire);
 		openssl.SSL_set_connect_state(probe);
 		(void)openssl.SSL_do_handshake(probe);
 		size = openssl.BIO_read(wire, hello, TLS_HELLO_MAX_BYTES);
-		(void)tls_groups_offered((struct bytes){hello, size > 0 ? (size_t)size : 0},
-					 groups);
+		offers = tls_groups_offered((struct bytes){hello, size > 0 ? (size_t)size : 0},
+					    groups);
 		free(hello);
 	}
 	openssl.SSL_free(probe);
+	return offers;
 }
 
-/* Makes a context; NULL: OpenSSL refuses. */
+/* Makes a context; NULL: OpenSSL refuses. SSL_CTX_new() applies the policy of openssl.cnf, but not
+ * its lines about CAs, certificates and keys. SSL_CTX_config() would apply those too. */
 static SSL_CTX *context_new(void)
 {
 	char groups[] = TLS_GROUPS;
@@ -253,7 +256,9 @@ static SSL_CTX *context_new(void)
 
 	if (context == NULL)
 		return NULL;
-	groups_restrict(context, groups);
+	/* A probe with TLS 1.3 costs a millisecond more, so it is only the second choice. */
+	if (!groups_restrict(context, TLS1_2_VERSION, groups))
+		(void)groups_restrict(context, 0, groups);
 	/* The system's policy may want a newer version. */
 	if (openssl.SSL_CTX_ctrl(context, SSL_CTRL_GET_MIN_PROTO_VERSION, 0, NULL) < TLS1_2_VERSION)
 		(void)openssl.SSL_CTX_ctrl(context, SSL_CTRL_SET_MIN_PROTO_VERSION, TLS1_2_VERSION,

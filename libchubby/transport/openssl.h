@@ -55,7 +55,6 @@
 	X(PEM_read_bio_PrivateKey)                                                                 \
 	X(PEM_read_bio_X509)                                                                       \
 	X(SSL_CTX_check_private_key)                                                               \
-	X(SSL_CTX_config)                                                                          \
 	X(SSL_CTX_ctrl)                                                                            \
 	X(SSL_CTX_free)                                                                            \
 	X(SSL_CTX_get_cert_store)                                                                  \
@@ -71,6 +70,7 @@
 	X(SSL_free)                                                                                \
 	X(SSL_get0_alpn_selected)                                                                  \
 	X(SSL_get0_param)                                                                          \
+	X(SSL_get0_peer_certificate)                                                               \
 	X(SSL_get_SSL_CTX)                                                                         \
 	X(SSL_get_ex_data)                                                                         \
 	X(SSL_get_ex_data_X509_STORE_CTX_idx)                                                      \

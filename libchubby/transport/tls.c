@@ -286,6 +286,12 @@ static enum tls_result handshake(struct tls *t)
 
 	if (openssl.SSL_do_handshake(t->ssl) != 1)
 		return t->starved ? TLS_MORE : failed(t);
+	/* OpenSSL verifies nothing with an anonymous cipher, which openssl.cnf may allow. */
+	if (openssl.SSL_get0_peer_certificate(t->ssl) == NULL) {
+		snprintf(t->trouble, sizeof(t->trouble), "it presented no certificate");
+		t->distrusts = true;
+		return TLS_FAILED;
+	}
 	openssl.SSL_get0_alpn_selected(t->ssl, &protocol, &size);
 	if (size != 2 || memcmp(protocol, "h2", 2) != 0) {
 		alert_trouble(t, SSL_AD_NO_APPLICATION_PROTOCOL);

@@ -265,6 +265,7 @@ cell_tests = [
   ['web',              'nightly', 360, ''],
   ['web_tls',          'cell',    240, ''],
   ['renewal',          'cell',    600, ''],
+  ['openssl_cnf',      'cell',    240, ''],
   ['web_views',        'cell',    180, ''],
   ['web_views-long',   'soak',    900, 'bench_fill holder', 'web_views one_lock_among_100000'],
   ['wrapper',          'cell',    180, 'told'],
