@@ -95,6 +95,18 @@ def slow_dns(command: list[str]) -> None:
         assert_survives_failover(s, d, token)
 
 
+@case
+def slow_search_domain(command: list[str]) -> None:
+    """a client locks although its search domain is slow, and the bare names are denied at once"""
+    with NamedScene().playing() as s:
+        s.names.write("resolv.conf", "nameserver 127.0.0.1\nsearch zone\noptions ndots:5\n")
+        s.names.dns.update({f"{name}.zone": s.names.dns.pop(name) for name in MEMBERS})
+        s.names.delay_s, s.names.denies_fast = 1.5, True
+        d = s.start(command, MEMBERS)
+        assert [d.lock("a")] == s.tokens()
+        assert_exits(d)
+
+
 @nightly_case
 def dead_first_name_server(command: list[str]) -> None:
     """a client locks although the first name server is silent, and survives a failover"""

@@ -68,6 +68,7 @@ class Names:
       silent       questions are dropped; `silent_for` is a set of names for which they always are
       error        SERVFAIL or NXDOMAIN replaces every answer
       delay_s      the time that each answer takes; answers also wait while `open` is clear
+      denies_fast  denials are exempt from that delay
       asked        counts the questions; `asked_at` maps a name to the time of its first one
       answered_at  maps a name and its addresses, or None for a denial, to the time of the last
                    answer. An empty answer for the other address family does not add an entry.
@@ -78,7 +79,7 @@ class Names:
         atexit.register(shutil.rmtree, self.at, ignore_errors=True)
         self.dns, self.silent, self.asked, self.delay_s = {}, False, 0, 0.0
         self.services, self.silent_for, self.error = {}, set(), 0
-        self.asked_at, self.answered_at = {}, {}
+        self.asked_at, self.answered_at, self.denies_fast = {}, {}, False
         self.open = threading.Event()
         self.open.set()
         self.hosts({})
@@ -114,7 +115,8 @@ class Names:
             if not self.silent and name not in self.silent_for:
                 found = name, None if self.error else self.dns.get(name)
                 reply = self.answer(question, found[1] or ""), client, found
-                if self.delay_s or not self.open.is_set():
+                is_delayed = self.delay_s or not self.open.is_set()
+                if is_delayed and (found[1] or not self.denies_fast):
                     threading.Timer(self.delay_s, self.send_when_open, reply).start()
                 else:
                     with contextlib.suppress(OSError):  # A firewall may reject the answer.

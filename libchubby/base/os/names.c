@@ -275,8 +275,17 @@ static void find_number(const struct address *a, struct names_found *f)
 	snprintf(f->trouble, sizeof(f->trouble), "it is no IPv6 address, or names no interface");
 }
 
-static void find(const struct address *a, struct names_found *f)
+/* After a timeout in one domain of the search list, glibc still asks for the bare name, and reports
+ * only that denial. The duration is the only sign of the timeout, which glibc rounds down. */
+static bool may_have_timed_out(int64_t began_ns, int timeout_s)
 {
+	return timeout_s != SYSTEM_TIMEOUT &&
+	       clock_now_ns() - began_ns >= timeout_s * NS_PER_S / 10 * 9;
+}
+
+static void find(const struct address *a, int timeout_s, struct names_found *f)
+{
+	const int64_t began_ns = clock_now_ns();
 	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
 	struct addrinfo *list = NULL;
 	int code;
@@ -290,6 +299,8 @@ static void find(const struct address *a, struct names_found *f)
 	}
 	/* If it cannot open its files, the resolver may say that the name is not known. */
 	f->system_error = code == EAI_MEMORY ? ENOMEM : errno;
+	if (code != EAI_SYSTEM && may_have_timed_out(began_ns, timeout_s))
+		code = EAI_AGAIN;
 	f->unanswered = code == EAI_AGAIN;
 	snprintf(f->trouble, sizeof(f->trouble), "its name cannot be resolved: %s",
 		 code == EAI_SYSTEM ? strerror(errno) : gai_strerror(code));
@@ -361,7 +372,7 @@ static void resolve(const struct lookup *l, struct names_found *f)
 	if (l->service != NULL)
 		service_ask(l->address.host, l->service);
 	else
-		find(&l->address, f);
+		find(&l->address, l->timeout_s, f);
 	/* If the process had no free descriptor, res_ninit() failed, and the socket in `_res` is
 	 * number 0. */
 	if (ready)

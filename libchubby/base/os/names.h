@@ -35,7 +35,7 @@ struct names_place {
 /* The addresses of a host. If `trouble` is set, they are the ones that were found last, if any. */
 struct names_found {
 	char trouble[NAMES_TROUBLE_BYTES]; /* why no address was found now; empty: some were */
-	bool unanswered;                   /* no DNS server answered in time */
+	bool unanswered;                   /* an answer from DNS did not arrive in time */
 	bool lacks_thread;                 /* the system gave none for the lookup */
 	int system_error;                  /* errno after a lookup that has failed */
 	int64_t found_ns;                  /* when the lookup ended */

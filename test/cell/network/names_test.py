@@ -14,7 +14,7 @@ from lib import cases, names_world, several_cells
 from lib.cases import case
 from lib.relay import Relay
 from lib.gateway import SERVES, Gateway
-from named import BEYOND_LOOPBACK, CLIENTS, PEERS, by_name, three
+from named import BEYOND_LOOPBACK, CLIENTS, PEERS, by_name, lock, three
 
 HOLDER = os.path.join(cells.BUILD, "test", "cell", "holder")
 FORKS = os.path.join(cells.BUILD, "test", "cell", "forks")
@@ -80,6 +80,28 @@ def hosts_file():
     names.hosts({f"lock{i}.test": f"127.0.1.{i}" for i in REPLICAS})
     with named() as c:
         c.chubby("lock", "/ls/local/job", "--", "true", servers=SERVERS)
+
+
+@case
+def slow_search_domain():
+    """replicas, the tool and a gateway wait for a slow search domain while bare names are denied"""
+    def short(i):
+        return f"lock{i}:{CLIENTS}", f"lock{i}:{PEERS}"
+
+    names = names_world.names()
+    names.hosts({})
+    names.write("resolv.conf", "nameserver 127.0.0.1\nsearch test\n")
+    names.silent, names.delay_s, names.denies_fast = False, 1.5, True
+    try:
+        with three(short, *BEYOND_LOOPBACK) as c:
+            for i in REPLICAS:
+                start_at(c, i, 1)
+            lock(c, c.servers)
+            with Gateway(c):
+                assert "zookeeper" in c.chubby("ls", "/ls/local/zookeeper").stdout
+    finally:
+        names.write("resolv.conf", "nameserver 127.0.0.1\n")
+        names.delay_s, names.denies_fast = 0, False
 
 
 @case
