@@ -167,7 +167,8 @@ static void names_step(struct cell_link *l)
 	const char *servers[SESSION_SERVERS_MAX];
 	const uint32_t count = session_needed_servers(l->session, servers);
 
-	name_refresh_step(&l->names, clock_now_ns(), servers, count);
+	name_refresh_step(&l->names, clock_now_ns(), session_return_within_ns(l->session), servers,
+			  count);
 }
 
 /* ---- sessions ------------------------------------------------------------------------------- */

@@ -69,5 +69,6 @@ void discovery_refresh_names(struct chubby *cell, int64_t now_ns)
 	const char *servers[SESSION_SERVERS_MAX];
 	const uint32_t count = session_needed_servers(cell->session, servers);
 
-	name_refresh_step(&cell->names, now_ns, servers, count);
+	name_refresh_step(&cell->names, now_ns, session_return_within_ns(cell->session), servers,
+			  count);
 }

@@ -131,7 +131,7 @@ func TestOneLookupForEachName(t *testing.T) {
 	dns.set("quick.test", "127.0.0.2")
 	release := dns.hold(t, "slow.test")
 	first, _ := table.lookUp("slow.test")
-	table.refresh("slow.test")
+	table.refresh("slow.test", 0)
 	if second, _ := table.lookUp("slow.test"); second != first {
 		t.Fatal("a second lookup has started")
 	}
@@ -140,8 +140,32 @@ func TestOneLookupForEachName(t *testing.T) {
 	}
 	release()
 	<-first.done
-	if table.refresh("slow.test"); table.entries["slow.test"].pending != nil {
+	if table.refresh("slow.test", 0); table.entries["slow.test"].pending != nil {
 		t.Fatal("a fresh answer is looked up again")
+	}
+}
+
+func TestLargeCellsRefreshRarely(t *testing.T) {
+	const returnWithin = 4900 * time.Millisecond // of 5,000 sessions
+	dns, pauses := newDNS(t), map[time.Duration]bool{}
+	dns.set("known.test", "127.0.0.1")
+	for range 10 {
+		for host, usual := range map[string]time.Duration{
+			"known.test": resolveInterval, "unknown.test": resolveAfter} {
+			table := new(nameTable)
+			table.resolve(host)
+			pause := table.refresh(host, returnWithin)
+			if pause < 12*time.Minute || pause > 25*time.Minute {
+				t.Fatal(host, "is looked up again after", pause)
+			}
+			pauses[pause.Truncate(time.Minute)] = true
+			if pause = table.refresh(host, 0); pause > usual {
+				t.Fatal("in a small cell,", host, "is looked up again after", pause)
+			}
+		}
+	}
+	if len(pauses) < 3 {
+		t.Fatal("the processes stay in step:", pauses)
 	}
 }
 

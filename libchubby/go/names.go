@@ -2,6 +2,7 @@ package chubby
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -21,6 +22,9 @@ const (
 	// that has no address yet.
 	resolveAfter    = time.Second
 	resolveInterval = 30 * time.Second
+	// A cell's return time grows by a millisecond for each session. With pauseFactor return times
+	// between two lookups, a fleet of any size looks a name up about seven times per second at most.
+	pauseFactor = 150
 
 	maxNames     = 1024
 	maxAddresses = 64 // of one name
@@ -34,15 +38,16 @@ type nameTable struct {
 	mu      sync.Mutex
 	entries map[string]*nameEntry
 	uses    uint64
-	clients int // that are not closed
+	clients int           // that are not closed
+	factor  time.Duration // of the least pause between lookups; 0 until it is drawn
 }
 
 type nameEntry struct {
 	ips        []string  // of the last answer that had any; never changed in place
 	answeredAt time.Time // zero if the latest lookup has failed
 	pending    *lookup
-	dueAt      time.Time // of the next background lookup
-	backoff    time.Duration
+	endedAt    time.Time     // of the latest lookup; zero if the next one is due at once
+	backoff    time.Duration // from then to the next background lookup in a small cell
 	lastUse    uint64
 	cellID     []byte // only in the entry of a server, whose key includes the port
 }
@@ -91,7 +96,7 @@ func (t *nameTable) entry(host string) *nameEntry {
 func (e *nameEntry) abandon() {
 	if e.pending != nil {
 		e.pending.cancel()
-		e.pending, e.dueAt = nil, time.Time{}
+		e.pending, e.endedAt = nil, time.Time{}
 	}
 }
 
@@ -118,17 +123,21 @@ func (t *nameTable) lookUp(host string) (*lookup, []string) {
 }
 
 // refresh starts a lookup if one is due, and returns the time until it should be called again.
-func (t *nameTable) refresh(host string) time.Duration {
+func (t *nameTable) refresh(host string, returnWithin time.Duration) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.factor == 0 { // Processes that started together must not stay in step.
+		t.factor = pauseFactor + rand.N[time.Duration](pauseFactor)
+	}
 	e := t.entry(host)
-	if e.pending == nil && !time.Now().Before(e.dueAt) {
+	dueAt := e.endedAt.Add(max(e.backoff, t.factor*returnWithin))
+	if e.pending == nil && !time.Now().Before(dueAt) {
 		t.start(host, e)
 	}
 	if e.pending != nil {
 		return resolveAfter // Its result decides when the next one is due.
 	}
-	return time.Until(e.dueAt)
+	return time.Until(dueAt)
 }
 
 // start runs a lookup that may outlive its users, so that slow DNS works. The caller holds mu.
@@ -158,13 +167,20 @@ func (t *nameTable) start(host string, e *nameEntry) {
 // finish keeps the addresses after any failure: the name of a pod vanishes while it restarts.
 func (e *nameEntry) finish(ips []string) {
 	now := time.Now()
-	e.pending, e.answeredAt, e.dueAt = nil, time.Time{}, now.Add(resolveInterval)
+	e.pending, e.answeredAt, e.endedAt = nil, time.Time{}, now
 	if len(ips) > 0 {
-		e.ips, e.answeredAt = ips, now
-	} else if e.ips == nil {
+		e.ips, e.answeredAt, e.backoff = ips, now, resolveInterval
+	} else {
 		e.backoff = min(max(2*e.backoff, resolveAfter), resolveInterval)
-		e.dueAt = now.Add(e.backoff)
 	}
+}
+
+// lacksAddress reports whether a server has a name that no lookup has found yet.
+func (t *nameTable) lacksAddress(server string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	host := hostName(server)
+	return host != "" && t.entry(host).ips == nil
 }
 
 // confirms reports whether the latest lookup of a name has ended after since, and has found ip.
@@ -213,9 +229,12 @@ func (s *session) keepResolving(members []string) {
 	wait := resolveAfter - time.Since(s.createdAt)
 	s.client.tasks.Go(func() {
 		for sleep(ctx, wait) {
+			s.mu.Lock()
+			returnWithin := s.returnWithin
+			s.mu.Unlock()
 			wait = resolveInterval
 			for _, host := range hosts {
-				wait = min(wait, names.refresh(host))
+				wait = min(wait, names.refresh(host, returnWithin))
 			}
 		}
 	})

@@ -129,6 +129,9 @@ func (u *upkeep) run(ctx context.Context, delay time.Duration) {
 // visit opens the connection to a replica if necessary, and tests it when that is due. It does not
 // wait for the answer. A connection that fails the test is closed, unless a search may be using it.
 func (u *upkeep) visit(ctx context.Context, server string) {
+	if names.lacksAddress(server) {
+		return // It is left to the background lookups, because each dial would query DNS again.
+	}
 	standby := &u.session.standby
 	c, err := standby.get(ctx, server, u.tls)
 	if err != nil {

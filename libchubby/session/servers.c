@@ -77,6 +77,11 @@ uint32_t session_needed_servers(const struct session *s,
 	return count;
 }
 
+int64_t session_return_within_ns(const struct session *s)
+{
+	return s->return_within_ns;
+}
+
 void session_observe(struct session *s,
 		     enum contact (*contact)(const void *context, const char *address),
 		     const void *context)

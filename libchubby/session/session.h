@@ -294,6 +294,9 @@ const char *session_server(const struct session *s, uint32_t server);
  * a KeepAlive reply that names the members. */
 uint32_t session_needed_servers(const struct session *s,
 				const char *ret_addresses[SESSION_SERVERS_MAX]);
+/* Returns the time over which the master asks its clients to spread their return, which grows with
+ * their number (wire/renewal.h). */
+int64_t session_return_within_ns(const struct session *s);
 /* After SESSION_CONNECT, returns whether an unanswered handshake with that server has become
  * unnecessary. Any index is allowed. */
 bool session_spares_server(const struct session *s, uint32_t server);

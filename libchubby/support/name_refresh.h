@@ -13,13 +13,15 @@
 struct name_refresh {
 	int64_t first_ns; /* when the lookups begin; 0: none are needed now */
 	int64_t due_ns;   /* of the next step */
+	int64_t factor;   /* of the least pause between lookups; 0: it is not drawn yet */
 };
 
 #define NAME_REFRESH_IDLE ((struct name_refresh){.due_ns = TIME_NEVER})
 
 /* Begins the lookups that are due, and does not wait for them. Call this at `due_ns`, and whenever
- * the result of session_needed_servers() may have changed. */
-void name_refresh_step(struct name_refresh *r, int64_t now_ns, const char *const *servers,
-		       uint32_t count);
+ * the result of session_needed_servers() may have changed. `return_within_ns` tells the size of the
+ * cell. */
+void name_refresh_step(struct name_refresh *r, int64_t now_ns, int64_t return_within_ns,
+		       const char *const *servers, uint32_t count);
 
 #endif

@@ -111,7 +111,8 @@ void transport_user_end(struct transport_user *u);
 MUST_USE bool transport_ask(struct transport_user *u, const char *address, uint32_t place,
 			    uint64_t number, const struct request *r, int64_t timeout_ns);
 /* Keeps a connection to that server until `until_ns`, even without calls. A new or long idle one is
- * tested with `r`, whose answer is reported as that of question 0. */
+ * tested with `r`, whose answer is reported as that of question 0. A host name that has never had
+ * an address is not dialled. */
 void transport_standby(struct transport_user *u, const char *address, const struct request *r,
 		       int64_t until_ns);
 /* Returns the state of the connection that a call of `user`, a struct transport_user, would use. */

@@ -12,9 +12,10 @@ import json
 import socket
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Iterable, Iterator
 
-from lib import cases, names_world, production
+from lib import cases, names_world, production, raw
 from lib import cell as cells
 from lib.firewall import Firewall
 from lib.relay import Relay
@@ -119,6 +120,13 @@ class NamedScene(Scene):
                      for i in self.relays]
             return all(at and time.monotonic() - at > BOTH_FAMILIES_S for at in times)
         cells.wait_for("a lookup of every member", is_resolved, seconds)
+
+    def add_sessions(self, count: int) -> None:
+        """Makes the cell large for a minute."""
+        request = raw.pb.CreateSessionRequest(lease_ms=60000)
+        master = raw.Raw(self.direct(), tls=self.cell.env["CHUBBY_TLS"])
+        with contextlib.closing(master), ThreadPoolExecutor(16) as pool:
+            list(pool.map(lambda _: master.good("CreateSession", request), range(count)))
 
     # -- faults ------------------------------------------------------------------------------
 

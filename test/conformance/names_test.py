@@ -25,6 +25,9 @@ MEMBERS = [name_of(i) for i in REPLICAS]
 FIRST_LOOKUP_S, REFRESH_S = 1, 30
 FRESH_S = 1  # For this time, a new session may trust an answer from DNS.
 LATE_S = 0.6  # A client dials the remembered addresses before such an answer arrives.
+# With this many sessions, a client repeats a lookup after 45 to 90 s, and a holder visits each
+# replica for a standby connection within 5 s.
+CROWD, STANDBY_PERIOD_S = 400, 5
 SLOW_S = 4  # The system's resolver waits for 5 s.
 
 
@@ -393,6 +396,49 @@ def refusal_beside_silence(command: list[str]) -> None:
 
 
 # ---- background lookups cost nothing -------------------------------------------------------------
+
+@contextlib.contextmanager
+def in_large_cell(command: list[str]) -> Iterator[NamedScene]:
+    """Gives a scene in which a holder has done its first lookups, and one follower has no address.
+    With the C client, a gateway runs beside the holder."""
+    with NamedScene().playing() as s, contextlib.ExitStack() as stack:
+        master, missing = name_of(s.master()), name_of(s.followers()[0])
+        del s.names.dns[missing]
+        s.add_sessions(CROWD)
+        if CLIENT is CLIENTS["c"]:
+            stack.enter_context(HttpGateway(s.cell, "--servers", f"{master}:{PORT}"))
+            cells.wait_for("the gateway's lookups", lambda: missing in s.names.asked_at)
+        d = s.start(command, [master])
+        d.lock("a")
+        time.sleep(FIRST_LOOKUP_S)  # A search may have looked the names up before that.
+        wait_past_first_lookups(s)
+        s.forget_questions()
+        yield s
+        assert d.holds("a")
+
+
+def assert_not_asked(s: NamedScene, seconds: float) -> None:
+    """The other follower is exempt, because a standby connection begins with a lookup."""
+    time.sleep(seconds)
+    asked = s.names.asked_at.keys() - {name_of(s.followers()[1])}
+    assert not asked, f"DNS was asked again for {sorted(asked)}"
+
+
+@case
+def large_cell(command: list[str]) -> None:
+    """in a large cell, neither retries nor standby connections ask for a name without an address"""
+    with in_large_cell(command) as s:
+        assert_not_asked(s, STANDBY_PERIOD_S + 1)
+
+
+@nightly_case
+def large_cell_interval(command: list[str]) -> None:
+    """a large cell has a longer interval, and the lookups resume after it"""
+    with in_large_cell(command) as s:
+        assert_not_asked(s, REFRESH_S)
+        cells.wait_for("a lookup of every member",
+                       lambda: set(MEMBERS) <= s.names.asked_at.keys(), 4 * REFRESH_S)
+
 
 @case
 def short_job(command: list[str]) -> None:

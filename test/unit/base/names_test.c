@@ -121,15 +121,15 @@ static void refreshes_share_one_schedule_and_one_lookup(void **state)
 	const struct address a = address_of("scripted.refreshed:7401");
 	const int pauses_s[] = {2, 4, 8, 16, 30, 30};
 	const uint32_t before = atomic_load(&reply_count);
-	int64_t now_ns = names_refresh(&a, 0);
+	int64_t now_ns = names_refresh(&a, 0, 0);
 	struct scripted_reply *hanging = next_question();
 	struct lookup *l;
 	sem_t told;
 
 	assert_int_equal(now_ns, NS_PER_S);
-	assert_int_equal(names_refresh(&a, now_ns - 1), now_ns);
+	assert_int_equal(names_refresh(&a, now_ns - 1, 0), now_ns);
 	for (size_t i = 0; i < sizeof(pauses_s) / sizeof(pauses_s[0]); i++) {
-		const int64_t due_ns = names_refresh(&a, now_ns);
+		const int64_t due_ns = names_refresh(&a, now_ns, 0);
 
 		assert_int_equal(due_ns - now_ns, pauses_s[i] * NS_PER_S);
 		now_ns = due_ns;
@@ -145,6 +145,23 @@ static void refreshes_share_one_schedule_and_one_lookup(void **state)
 	/* Nobody waits for the background lookup, but it still asks a second time. */
 	reply_send(hanging, NULL);
 	reply_send(next_question(), NULL);
+}
+
+static void a_least_pause_postpones_refreshes(void **state)
+{
+	const struct address a = address_of("scripted.rare:7401");
+	const int64_t least_ns = 1000 * NS_PER_S;
+	int64_t now_ns = names_refresh(&a, 0, least_ns);
+	struct scripted_reply *hanging = next_question();
+
+	/* The caller returns at the usual interval, in case its cell has shrunk. */
+	for (int64_t due_ns = 30 * NS_PER_S; due_ns < least_ns; due_ns += 30 * NS_PER_S) {
+		assert_int_equal(now_ns, due_ns);
+		now_ns = names_refresh(&a, now_ns, least_ns);
+	}
+	assert_int_equal(now_ns, least_ns);
+	assert_int_equal(names_refresh(&a, now_ns, 0), now_ns + 2 * NS_PER_S);
+	reply_send(hanging, "192.0.2.1");
 }
 
 static void remembered_addresses_outlast_a_lack_of_threads(void **state)
@@ -266,6 +283,7 @@ int main(void)
 		cmocka_unit_test(a_late_answer_does_not_replace_a_newer_one),
 		cmocka_unit_test(refreshes_share_one_schedule_and_one_lookup),
 		cmocka_unit_test(remembered_addresses_outlast_a_lack_of_threads),
+		cmocka_unit_test(a_least_pause_postpones_refreshes),
 		cmocka_unit_test(who_ends_early_is_not_told),
 	};
 

@@ -7,6 +7,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
@@ -28,6 +29,13 @@ final class HostTable {
     static volatile HostTable shared = new HostTable(HostLookup::new);
 
     private static final long NEVER = Long.MIN_VALUE;
+    /**
+     * A cell's return time grows by a millisecond for each session. With this many return times
+     * between two lookups, a fleet of any size looks a name up at most seven times per second.
+     */
+    private static final int PAUSE_FACTOR = 150;
+    /** A {@link HostLookup} that finds nothing has asked DNS up to this many times. */
+    private static final int FAILURE_COST = 3;
 
     private final Map<String, Entry> entries = new LinkedHashMap<>(16, 0.75f, true);
     /** The cell to which each server last belonged. The key includes the port. */
@@ -60,13 +68,16 @@ final class HostTable {
     /** One name. At most one lookup of it is in flight. */
     static final class Entry {
         private final Supplier<List<InetAddress>> resolver;
+        /** It is random, so that processes that started together do not stay in step. */
+        private final long factor =
+                PAUSE_FACTOR + ThreadLocalRandom.current().nextInt(PAUSE_FACTOR);
         private Set<Runnable> listeners = Set.of();
         private List<InetAddress> addresses = List.of();
         private boolean isResolving;
         private boolean hasFailed;
         private long beganMs = NEVER;
         private long endedMs = NEVER;
-        /** From the end of the last lookup to the next one in the background. */
+        /** From the end of the last lookup to the next one in the background, in a small cell. */
         private long intervalMs;
 
         private Entry(Supplier<List<InetAddress>> resolver) {
@@ -98,9 +109,11 @@ final class HostTable {
         }
 
         /** Starts a background lookup if one is due, and returns the time until the next call. */
-        synchronized long refresh() {
-            startAfter(intervalMs);
-            return isResolving ? RESOLVE_AFTER_MS : endedMs + intervalMs - Deadline.nowMs();
+        synchronized long refresh(long returnWithinMs) {
+            long pauseMs =
+                    Math.max(intervalMs, factor * returnWithinMs * (hasFailed ? FAILURE_COST : 1));
+            startAfter(pauseMs);
+            return isResolving ? RESOLVE_AFTER_MS : endedMs + pauseMs - Deadline.nowMs();
         }
 
         private void startAfter(long pauseMs) {

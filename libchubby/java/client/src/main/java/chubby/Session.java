@@ -529,7 +529,7 @@ final class Session extends Recoverable {
         if (waitMs <= 0) {
             waitMs = HostTable.RESOLVE_INTERVAL_MS;
             for (String host : hosts) {
-                waitMs = Math.min(waitMs, HostTable.shared.entry(host).refresh());
+                waitMs = Math.min(waitMs, HostTable.shared.entry(host).refresh(returnWithinMs));
             }
         }
         lookupTimer = cell.owner.later(waitMs, this::keepResolving);

@@ -108,13 +108,15 @@ final class Standbys {
             links.remove(address).close();
             endpoint.failed(link.target);
         }
+        // A name without an address is left to the background lookups, which are rarer.
+        if (endpoint.target() == null) {
+            return true;
+        }
         if (mayLookUp && now < endpoint.lookUp()) {
             return false;
         }
-        if (endpoint.target() != null) {
-            wanted = new Wanted(address, endpoint.target());
-            session.wake();
-        }
+        wanted = new Wanted(address, endpoint.target());
+        session.wake();
         return true;
     }
 

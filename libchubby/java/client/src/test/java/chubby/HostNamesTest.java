@@ -21,6 +21,7 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
@@ -105,22 +106,37 @@ class HostNamesTest {
     @Test
     void aNameHasOneLookupWhichDelaysNoOther() throws Exception {
         HostTable.Entry slow = table.entry("slow");
-        slow.refresh();
+        slow.refresh(0);
         Thread lookup = hanging.take();
-        slow.refresh();
+        slow.refresh(0);
         slow.lookUp(0, () -> { });
         assertEquals(loopback(2), resolve("quick", loopback(2)));
         end.complete(loopback(3));
         lookup.join();
         assertEquals(loopback(3), slow.addresses());
-        assertTrue(slow.refresh() > HostTable.RESOLVE_AFTER_MS);
+        assertTrue(slow.refresh(0) > HostTable.RESOLVE_AFTER_MS);
         assertTrue(hanging.isEmpty());
+    }
+
+    @Test
+    void largeCellsRefreshRarely() {
+        long returnWithinMs = 4900; // This is the value for 5,000 sessions.
+        long[] minutes = new long[20];
+        for (int i = 0; i < minutes.length; i++) {
+            resolve("known" + i, loopback(1));
+            minutes[i] = table.entry("known" + i).refresh(returnWithinMs) / 60_000;
+            assertTrue(minutes[i] >= 12 && minutes[i] < 25, minutes[i] + " minutes");
+            assertTrue(table.entry("known" + i).refresh(0) <= HostTable.RESOLVE_INTERVAL_MS);
+        }
+        assertTrue(Arrays.stream(minutes).distinct().count() >= 3, "the lookups stay in step");
+        resolve("unknown", List.of());
+        assertTrue(table.entry("unknown").refresh(returnWithinMs) >= 36 * 60_000);
     }
 
     @Test
     void onlyAddressesReplaceAnEntry() {
         assertEquals(List.of(), resolve("a", List.of()));
-        assertTrue(table.entry("a").refresh() <= HostTable.RESOLVE_AFTER_MS);
+        assertTrue(table.entry("a").refresh(0) <= HostTable.RESOLVE_AFTER_MS);
         assertEquals(loopback(1, 2), resolve("b", loopback(1, 2)));
         assertEquals(loopback(1, 2), resolve("b", List.of()));
         assertFalse(table.entry("b").confirms(loopback(1).get(0), 0));
