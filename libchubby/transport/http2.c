@@ -78,11 +78,6 @@ void http2_greeting_sent(struct http2 *h)
 	h->has_greeted = true;
 }
 
-void http2_ping(struct http2 *h)
-{
-	CHECK(nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, NULL) == 0);
-}
-
 /* ---- what is received ----------------------------------------------------------------------- */
 
 static struct http2_call *call_of(nghttp2_session *session, int32_t stream)

@@ -55,8 +55,6 @@ const char *http2_receive(struct http2 *h, struct bytes received);
 /* Returns the next bytes for the server, valid until the next call of a function of this file;
  * empty: there are none now. */
 struct bytes http2_output(struct http2 *h);
-/* Sends a PING, which the server acknowledges even while it holds all calls. */
-void http2_ping(struct http2 *h);
 /* Whether one end has ended the connection, and there is nothing more to send. */
 bool http2_is_over(const struct http2 *h);
 /* Whether the server takes further calls on this connection. */

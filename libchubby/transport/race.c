@@ -24,8 +24,8 @@
 #define TURN_NS (4 * NS_PER_S)
 /* An incumbent that has made progress within this time is slow, not dead. */
 #define PROGRESS_NS (400 * NS_PER_MS)
-/* The pause after a PING that was answered, if the lease allows. */
-#define PING_PAUSE_NS (3 * NS_PER_S)
+/* This much of the lease is enough for a new connection with a round trip of 0.3 seconds. */
+#define LAST_RESORT_NS (3500 * NS_PER_MS)
 
 static int64_t turn_ns(const struct connection *c, int64_t now_ns)
 {
@@ -81,37 +81,22 @@ static bool turn_take(const struct connection *c, int64_t now_ns)
 	return true;
 }
 
-/* A replica that was suspended holds its calls until the election, but answers handshakes at once.
- * The PING lets the incumbent answer first. It is not sent if a proxy might acknowledge it on
- * behalf of a frozen replica. Replicas refuse PINGs that are less than 300 ms apart. */
-static void incumbent_ping(struct connection *c, int64_t now_ns)
+/* The server's kernel has acknowledged all requests, so the server is slow, and a new connection
+ * would only add to its work. A proxy that has lost the server acknowledges too, so the connection
+ * is still raced before the lease ends. The session may not ask again within its least pause. */
+static bool is_only_slow(const struct connection *c, const struct reconnect_pace *pace,
+			 int64_t now_ns)
 {
-	if (!c->pace.is_large_cell || c->pace.may_use_balancer || c->pinged_ns > c->heard_ns ||
-	    now_ns - c->heard_ns < PROGRESS_NS)
-		return;
-	c->pinged_ns = now_ns;
-	http2_ping(c->http2);
-	connection_due(c);
-}
-
-/* An answer to the PING shows that the replica is slow. If the whole fleet raced again at once, its
- * PINGs and new connections would keep that replica overloaded. The pause always lasts until the
- * next PING is allowed, because a race without one would replace a connection that works. */
-static bool has_answered_ping(const struct connection *c, int64_t lease_end_ns, int64_t now_ns)
-{
-	const int64_t left_ns = lease_end_ns - c->pinged_ns;
-
-	return c->pinged_ns != 0 && c->heard_ns >= c->pinged_ns &&
-	       now_ns - c->pinged_ns < PING_PAUSE_NS &&
-	       (left_ns <= 0 || now_ns - c->pinged_ns < left_ns / 2 ||
-		now_ns - c->heard_ns < PROGRESS_NS);
+	return pace->is_large_cell && !pace->may_use_balancer &&
+	       pace->lease_end_ns - now_ns > LAST_RESORT_NS + pace->least_pause_ns &&
+	       !connection_has_unacknowledged(c);
 }
 
 void race_begin(struct connection *c, struct transport_user *u)
 {
 	const int64_t now_ns = clock_now_ns();
 
-	if (race_call_off(c) || has_answered_ping(c, u->pace.lease_end_ns, now_ns) ||
+	if (race_call_off(c) || is_only_slow(c, &u->pace, now_ns) ||
 	    (c->heard_ns < c->recovered_ns &&
 	     now_ns < c->recovered_ns + reconnect_bound_ns(RECOVERY_NS, u->pace.lease_end_ns,
 							   c->recovered_ns)))
@@ -121,7 +106,6 @@ void race_begin(struct connection *c, struct transport_user *u)
 	if (c->challenger != NULL && race_handshake_is_overdue(c->challenger, now_ns))
 		connection_free(c->challenger);
 	c->pace = u->pace;
-	incumbent_ping(c, now_ns);
 	if (c->challenger != NULL ||
 	    (u->pace.is_large_cell && c->mux == NULL && !turn_take(c, now_ns)))
 		return;

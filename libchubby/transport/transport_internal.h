@@ -210,7 +210,6 @@ struct connection {
 	struct reconnect_pace pace;                /* of its latest user */
 	struct connection *challenger, *incumbent; /* its opponent in a race; at most one is set */
 	int64_t created_ns;
-	int64_t pinged_ns;      /* when a race last sent a PING on it */
 	int64_t recovered_ns;   /* when its last race was called off */
 	bool was_stalled;       /* TCP had not delivered its data when it was last raced */
 	bool is_silent;         /* it is established, but has left a call unanswered */

@@ -171,20 +171,16 @@ static void serve_until_readable(struct transport *t, int fd)
 		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
 }
 
-/* A replica that holds all calls until an election still answers handshakes, and PINGs. After such
- * an answer, it is left alone for a while, but not until the end of the lease. */
-static void test_a_ping_keeps_a_slow_connection(void **state)
+/* A slow replica of a large cell gets neither further bytes nor a new connection, until the lease
+ * is nearly over. */
+static void test_an_acknowledged_connection_is_raced_last(void **state)
 {
 	static const uint8_t settings[9] = {0, 0, 0, 4};
-	static const uint8_t ping[17] = {0, 0, 8, 6}, acknowledgement[17] = {0, 0, 8, 6, 1};
 	struct transport *t = transport_new();
 	struct transport_user *u = transport_user_new(t, state, false);
+	struct reconnect_pace ending = {.is_large_cell = true};
 	char address[32], received[4096];
-	int listener = silent_server(address), fd, challenger;
-	const char *found;
-	struct reconnect_pace ending = large_cell;
-	ssize_t size;
-	int64_t raced_ns, answered_ns;
+	int listener = silent_server(address), fd;
 
 	transport_enter(t);
 	transport_user_pace(u, large_cell);
@@ -194,54 +190,22 @@ static void test_a_ping_keeps_a_slow_connection(void **state)
 	assert_int_equal(write(fd, settings, sizeof(settings)), sizeof(settings));
 	while (transport_contact(u, address) != CONTACT_ESTABLISHED)
 		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
+	/* The kernel delays an acknowledgement by at most 200 ms. */
 	assert_int_equal(serve(t, 500 * NS_PER_MS), TRANSPORT_TIMEOUT);
-	raced_ns = clock_now_ns();
-	for (int i = 0; i < 3; i++)
-		transport_race(u, 1);
-	serve_until_readable(t, listener);
-	challenger = accept(listener, NULL, NULL);
-	assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
-	size = read(fd, received, sizeof(received));
-	found = memmem(received, (size_t)size, ping, sizeof(ping));
-	assert_ptr_equal(found, received + size - sizeof(ping)); /* There is only one. */
-	assert_int_equal(write(fd, acknowledgement, sizeof(ping)), sizeof(ping));
-	while (transport_contact(u, address) != CONTACT_ESTABLISHED)
-		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
-	while (poll((struct pollfd[]){{.fd = fd, .events = POLLIN},
-				      {.fd = listener, .events = POLLIN}},
-		    2, 0) == 0) {
-		transport_race(u, 1);
-		assert_int_equal(serve(t, 10 * NS_PER_MS), TRANSPORT_TIMEOUT);
-	}
-	assert_true(clock_now_ns() - raced_ns >= 3 * NS_PER_S);
-	serve_until_readable(t, listener);
-	close(challenger);
-	challenger = accept(listener, NULL, NULL);
-	serve_until_readable(t, fd);
-	assert_int_equal(read(fd, received, sizeof(received)), sizeof(ping));
-	answered_ns = clock_now_ns();
-	assert_int_equal(write(fd, acknowledgement, sizeof(ping)), sizeof(ping));
-	while (transport_contact(u, address) != CONTACT_ESTABLISHED)
-		assert_int_equal(serve(t, NS_PER_MS), TRANSPORT_TIMEOUT);
-	/* A race before the next PING is allowed would replace a connection that works. */
-	ending.lease_end_ns = clock_now_ns();
+	assert_true(read(fd, received, sizeof(received)) > 0);
+	transport_race(u, 1);
+	assert_int_equal(serve(t, 100 * NS_PER_MS), TRANSPORT_TIMEOUT);
+	assert_int_equal(poll((struct pollfd[]){{.fd = fd, .events = POLLIN},
+						{.fd = listener, .events = POLLIN}},
+			      2, 0),
+			 0);
+	ending.lease_end_ns = clock_now_ns() + 3 * NS_PER_S;
 	transport_user_pace(u, ending);
 	transport_race(u, 1);
-	assert_true(transport_contact(u, address) == CONTACT_ESTABLISHED ||
-		    clock_now_ns() - answered_ns >= 400 * NS_PER_MS);
-	ending.lease_end_ns += NS_PER_S;
-	transport_user_pace(u, ending);
-	assert_int_equal(serve(t, (ending.lease_end_ns - raced_ns - 3 * NS_PER_S) / 2),
-			 TRANSPORT_TIMEOUT);
-	transport_race(u, 1);
-	assert_int_not_equal(transport_contact(u, address), CONTACT_ESTABLISHED);
-	serve_until_readable(t, fd);
-	assert_int_equal(read(fd, received, sizeof(received)), sizeof(ping));
 	serve_until_readable(t, listener);
 	transport_leave(t);
 	transport_user_end(u);
 	transport_free(t);
-	close(challenger);
 	close(fd);
 	close(listener);
 }
@@ -323,7 +287,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_stirred_although_served),
 		cmocka_unit_test(test_no_address),
-		cmocka_unit_test(test_a_ping_keeps_a_slow_connection),
+		cmocka_unit_test(test_an_acknowledged_connection_is_raced_last),
 		cmocka_unit_test(test_a_refusal_is_shared),
 		cmocka_unit_test(test_silence_is_no_lateness),
 		cmocka_unit_test(test_what_came_during_a_stop_is_before_the_deadline),
