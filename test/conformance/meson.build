@@ -98,9 +98,9 @@ test('claim_storm', python, args: [cell_run, 'claim_storm'], suite: 'cell', time
   priority: 150, env: cell_env, depends: all_needs)
 test('claim_versions', python, args: [cell_run, 'claim_versions', '--release', '252e475'],
   suite: ['cell', 'nightly'], timeout: 1200, priority: 150, env: cell_env, depends: all_needs)
-# Its nine cells mostly wait, but other tests could take the CPU time that a lease depends on.
-test('conformance-reconnection', python, args: cell_run + files('reconnection_test.py'),
-  suite: ['cell', 'alone'], is_parallel: false, timeout: 1800, env: cell_env,
+# Its cells mostly wait, but other tests could take the CPU time that a lease depends on.
+test('conformance-reconnection', python, args: cell_run + files('reconnection/reconnection_test.py'),
+  suite: ['cell', 'alone'], is_parallel: false, timeout: 3600, env: cell_env,
   depends: [chubbyd_exe, chubby_exe, fleet_holder, fleet_crowd])
 
 # This test of inspection uses the drivers as the standbys of an election. Its traffic needs most of

@@ -1,6 +1,6 @@
 /*
- * crowd COUNT: creates so many sessions, and exits without ending them. They make the cell large
- * for a minute, without connections or CPU time.
+ * crowd COUNT: creates so many sessions, prints "ready", and keeps them until it is killed. They
+ * share one connection and have long leases, so they make the cell large at little cost.
  */
 #include <chubby.h>
 #include <stdio.h>
@@ -23,5 +23,7 @@ int main(int argc, char **argv)
 			_exit(1);
 		}
 	}
-	_exit(0);
+	dprintf(STDOUT_FILENO, "ready\n");
+	for (;;)
+		pause();
 }

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import fcntl
 import functools
+import hashlib
 import os
 import subprocess
 
@@ -17,7 +18,9 @@ CLIENT_MODULE = os.path.join(TOP, "libchubby", "go")
 def build(module: str, package: str) -> str:
     """Returns the program. Without cgo and the race detector, each process stays small."""
     cases.needs("go")
-    program = os.path.join(BUILD, "test", "bench", "fleet-go", os.path.basename(package))
+    program = os.path.join(BUILD, "test", "bench", "fleet-go",
+                           hashlib.sha256(module.encode()).hexdigest()[:8],
+                           os.path.basename(package))
     os.makedirs(os.path.dirname(program), exist_ok=True)
     with open(f"{program}.lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # Cases that start together would each compile gRPC.

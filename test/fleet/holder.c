@@ -2,10 +2,14 @@
  * holder PATH: holds that lock with the default lease until it is killed. It prints "held",
  * then "lapsed" if its lease ever runs out, and "expired" if it loses its session. It also prints
  * "unsafe" and "safe" whenever its session enters and leaves jeopardy.
+ *
+ * LEASE_MS selects another lease. With CALL_MS, the holder also reads its node, and pauses for that
+ * time after each call.
  */
 #include <chubby.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 /* A thousand holders that start together queue for longer than the default. */
@@ -26,6 +30,13 @@ static void on_session(void *context, enum chubby_session_event event, enum chub
 	*has_lapsed = *has_lapsed || event == CHUBBY_SESSION_JEOPARDY;
 }
 
+static long setting(const char *name)
+{
+	const char *text = getenv(name);
+
+	return text != NULL ? strtol(text, NULL, 10) : 0;
+}
+
 int main(int argc, char **argv)
 {
 	static bool has_lapsed;
@@ -37,6 +48,7 @@ int main(int argc, char **argv)
 	if (argc != 2)
 		return 64;
 	options.connect_ms = CONNECT_MS;
+	options.lease_ms = setting("LEASE_MS");
 	options.on_session = on_session;
 	options.context = &has_lapsed;
 	if (chubby_connect(&options, &cell, &error) != CHUBBY_OK ||
@@ -45,6 +57,13 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	dprintf(STDOUT_FILENO, "held\n");
+	while (setting("CALL_MS") > 0) {
+		struct chubby_contents contents;
+
+		if (chubby_read(cell, argv[1], &contents, NULL, NULL) == CHUBBY_OK)
+			chubby_contents_free(&contents);
+		usleep((unsigned)setting("CALL_MS") * 1000);
+	}
 	for (;;)
 		pause();
 }

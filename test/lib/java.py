@@ -86,9 +86,9 @@ def command(main: str, module: str = "client", top: str = TOP) -> list[str]:
     return ["java", *FLAGS, "-cp", ":".join(class_path(module, top)), main]
 
 
-def fleet_holder() -> list[str]:
+def fleet_holder(top: str = TOP) -> list[str]:
     """Returns the command of FleetHolder, without its arguments PATH_PREFIX and COUNT."""
-    jar = class_path()[1]
+    jar = class_path(top=top)[1]
     source = os.path.join(TOP, "test", "java", "bench", "FleetHolder.java")
     classes = os.path.join(ROOM, "fleet")
     compiled = os.path.join(classes, "FleetHolder.class")

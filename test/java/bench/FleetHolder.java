@@ -6,13 +6,16 @@ import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 
 /**
  * Holds COUNT locks until it is killed, each through a client of its own with default settings.
- * The clients start APART_MS after each other (default 0). For each client, it prints "held" or
- * "failed MESSAGE", then "lapsed" if the holder is told to stop, and "expired" if its session ends.
+ * For each client, it prints "held" or "failed MESSAGE", then "lapsed" if the holder is told to
+ * stop, and "expired" if its session ends. The clients start one after the other or, once the first
+ * has loaded the classes, APART_MS after each other. LEASE_MS and CALL_MS have the same meaning as
+ * for test/fleet/holder.c.
  *
  * <p>usage: FleetHolder PATH_PREFIX COUNT [APART_MS]
  */
@@ -27,8 +30,14 @@ class FleetHolder {
             System.exit(64);
         }
         for (int number = 1; number <= Integer.parseInt(words[1]); number++) {
-            hold(words[0] + "-" + number);
-            Thread.sleep(words.length > 2 ? Integer.parseInt(words[2]) : 0);
+            String path = words[0] + "-" + number;
+            int apartMs = words.length > 2 ? Integer.parseInt(words[2]) : 0;
+            if (number == 1 || apartMs == 0) {
+                hold(path);
+            } else {
+                new Thread(() -> hold(path)).start();
+                Thread.sleep(apartMs);
+            }
         }
         while (true) {
             for (ChubbyClient client : LAPSED) {
@@ -41,17 +50,41 @@ class FleetHolder {
         }
     }
 
-    private static void hold(String path) throws InterruptedException {
+    private static void hold(String path) {
         try {
-            ChubbyClient client = ChubbyClient.create();
+            ChubbyClient.Builder builder = ChubbyClient.builder();
+            if (setting("LEASE_MS") > 0) {
+                builder.lease(Duration.ofMillis(setting("LEASE_MS")));
+            }
+            ChubbyClient client = builder.connectTimeout(Duration.ofMinutes(1)).build();
             client.lock(path).whenLost().thenRun(() -> {
                 say("lapsed");
                 LAPSED.add(client);
             });
             say("held");
-        } catch (ChubbyException e) {
-            say("failed " + e.getMessage().replace('\n', ' '));
+            if (setting("CALL_MS") > 0) {
+                new Thread(() -> call(client, path)).start();
+            }
+        } catch (ChubbyException | InterruptedException e) {
+            say("failed " + e.toString().replace('\n', ' '));
         }
+    }
+
+    private static void call(ChubbyClient client, String path) {
+        while (true) {
+            try {
+                Thread.sleep(setting("CALL_MS"));
+                client.read(path);
+            } catch (ChubbyException e) {
+                say("unanswered");
+            } catch (InterruptedException e) {
+                return;
+            }
+        }
+    }
+
+    private static int setting(String name) {
+        return Integer.parseInt(System.getenv().getOrDefault(name, "0"));
     }
 
     /** Several processes append to one file, so a line must be a single write. */
