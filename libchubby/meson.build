@@ -1,5 +1,6 @@
 subdir('base')
 subdir('wire')
+subdir('race')
 subdir('session')
 
 part_options = {'include_directories': lib_inc, 'implicit_include_directories': false,
@@ -10,9 +11,9 @@ chubby_transport = static_library('chubby_transport',
     'transport/certificate_error.c', 'transport/connection.c', 'transport/credentials.c',
     'transport/descriptors.c', 'transport/dial.c', 'transport/http2.c', 'transport/mux.c',
     'transport/old_address.c', 'transport/openssl.c', 'transport/pool.c', 'transport/question.c',
-    'transport/race.c', 'transport/shared_question.c', 'transport/standby.c', 'transport/tls.c',
+    'transport/racing.c', 'transport/shared_question.c', 'transport/standby.c', 'transport/tls.c',
     'transport/transport.c'),
-  kwargs: part_options)
+  link_with: race_lib, kwargs: part_options)
 chubby_support = static_library('chubby_support',
   files(
     'support/callback_threads.c', 'support/cancellation.c', 'support/cell_route.c',

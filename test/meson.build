@@ -99,7 +99,7 @@ test('kubernetes', find_program(meson.current_source_dir() / 'kubernetes/check')
   suite: ['unit', 'nightly'], timeout: 300)
 
 test('tidy', python, args: [files('tidy'), meson.project_build_root()],
-  depends: [paxos_lib, cell_lib, master_lib, session_lib, znode_lib, admin_rules_lib],
+  depends: [paxos_lib, cell_lib, master_lib, race_lib, session_lib, znode_lib, admin_rules_lib],
   suite: 'tidy', timeout: 120)
 # Sanitizers bring checks of their own, and change these.
 if get_option('b_sanitize') == 'none' and get_option('optimization') not in ['0', 'plain']

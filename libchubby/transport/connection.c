@@ -63,7 +63,7 @@ void connection_free(struct connection *c)
 	struct transport *t = c->transport;
 
 	CHECK(c->mux == NULL && c->questions == NULL);
-	race_leave(c);
+	racing_leave(c);
 	dial_over(c);
 	timers_cancel(&t->timers, &c->timer);
 	source_remove(t, &c->source, false);
@@ -97,7 +97,7 @@ void connection_fail(struct connection *c, const char *trouble)
 	if (c->failed)
 		return;
 	c->failed = true;
-	race_leave(c);
+	racing_leave(c);
 	snprintf(c->trouble, sizeof(c->trouble), "%s", trouble);
 	dial_over(c);
 	source_remove(t, &c->source, false);
@@ -136,7 +136,7 @@ void connection_doubt(struct connection *c, const struct transport_user *u)
 				connection_has_unacknowledged(c);
 
 	if (!greets && u->pace.lease_end_ns != 0)
-		c->is_silent = true;
+		race_doubt(&c->race);
 	else if (is_dropped ||
 		 (!is_queued && (!greets || clock_now_ns() - since_ns >= GREETING_NS)))
 		c->retired = true;
@@ -283,7 +283,7 @@ enum contact transport_contact(const void *user, const char *address)
 
 	for (; c != NULL; c = c->next) {
 		if (connection_contact(c) > best && leads_to(c, u, address, 0) &&
-		    (!c->is_silent || race_has_recovered(c)))
+		    (!c->race.is_silent || racing_has_recovered(c)))
 			best = connection_contact(c);
 	}
 	return best;
@@ -298,11 +298,11 @@ void transport_redial(struct transport_user *u, const char *address)
 
 	DL_FOREACH_SAFE2(list, c, next, next)
 	{
-		if (c->mux != NULL || c->questions != NULL || c->is_silent ||
+		if (c->mux != NULL || c->questions != NULL || c->race.is_silent ||
 		    now_ns - c->created_ns < FAILED_NS || !leads_to(c, u, address, 0))
 			continue;
 		if (connection_contact(c) == CONTACT_ESTABLISHED ||
-		    race_handshake_is_overdue(c, now_ns))
+		    racing_handshake_is_overdue(c, now_ns))
 			connection_free(c);
 	}
 }
@@ -334,7 +334,7 @@ void connection_dial_on(struct connection *c, int64_t now_ns)
 	char trouble[TROUBLE_BYTES];
 	int fd = -1;
 
-	if (c->incumbent != NULL && race_call_off(c->incumbent))
+	if (c->incumbent != NULL && racing_call_off(c->incumbent))
 		return;
 	switch (dial_step(t, c->dial, now_ns, &fd, &c->tls)) {
 	case DIAL_UNDER_WAY:
@@ -597,7 +597,7 @@ static void connection_read(struct connection *c)
 		connection_fail(c, trouble);
 		return;
 	}
-	race_heard(c);
+	racing_heard(c);
 	connection_settle(c);
 }
 

@@ -248,7 +248,7 @@ static bool attempt_postpone(struct transport *t, struct dial *d, struct attempt
 
 	if (d->reached_ns == 0)
 		d->reached_ns = now_ns;
-	at_ns = race_handshake_at(d->connection, d->reached_ns);
+	at_ns = racing_handshake_at(d->connection);
 	if (now_ns >= at_ns)
 		return false;
 	for (struct attempt *other = d->attempts; other < d->attempts + DIAL_ATTEMPTS_MAX;

@@ -278,8 +278,8 @@ void transport_connect(struct transport_user *u, const char *address, uint64_t n
 	DL_APPEND2(u->lanes, l, previous, next);
 	if (c->failed)
 		mux_fail(k);
-	else if (c->is_silent)
-		race_begin(c, u);
+	else if (c->race.is_silent)
+		racing_begin(c, u);
 }
 
 void transport_race(struct transport_user *u, uint64_t number)
@@ -288,7 +288,7 @@ void transport_race(struct transport_user *u, uint64_t number)
 	struct connection *c = l != NULL ? l->mux->connection : NULL;
 
 	if (c != NULL && connection_contact(c) == CONTACT_ESTABLISHED)
-		race_begin(c, u);
+		racing_begin(c, u);
 }
 
 static void lane_end(struct lane *l)

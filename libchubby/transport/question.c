@@ -86,8 +86,8 @@ void question_tick(struct question *q)
 	int64_t now_ns = clock_now_ns(), late_ns = now_ns - c->transport->looked_ns;
 	int64_t since_ns = connected ? c->connected_ns : dial_began(c->dial);
 
-	(void)race_call_off(c);
-	since_ns = time_later(since_ns, c->recovered_ns);
+	(void)racing_call_off(c);
+	since_ns = time_later(since_ns, c->race.recovered_ns);
 	/* The server had less time than that: it is far away, the network was down, or this process
 	 * was late. */
 	if (since_ns > q->asked_ns && since_ns + q->timeout_ns > c->transport->looked_ns) {
@@ -96,8 +96,8 @@ void question_tick(struct question *q)
 	}
 	if (connected && c->heard_ns < q->asked_ns)
 		connection_doubt(c, q->user);
-	if (c->is_silent && !c->retired && now_ns < q->lease_end_ns) {
-		race_begin(c, q->user);
+	if (c->race.is_silent && !c->retired && now_ns < q->lease_end_ns) {
+		racing_begin(c, q->user);
 		timers_set(&c->transport->timers, &q->timer,
 			   now_ns + reconnect_bound_ns(q->timeout_ns, q->lease_end_ns, now_ns));
 		return;
@@ -131,8 +131,8 @@ void question_send(struct question *q, struct connection *c, struct buffer *mess
 	q->timeout_ns = timeout_ns;
 	DL_APPEND2(c->questions, q, previous, next);
 	timers_set(&c->transport->timers, &q->timer, q->asked_ns + timeout_ns);
-	if (c->is_silent)
-		race_begin(c, q->user);
+	if (c->race.is_silent)
+		racing_begin(c, q->user);
 	connection_due(c);
 }
 

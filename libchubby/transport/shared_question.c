@@ -64,7 +64,7 @@ bool question_joins(struct question *q, struct connection *c, const struct reque
 	DL_FOREACH2(c->questions, other, next)
 	{
 		if (other->over || other->asked.size == 0 ||
-		    (q->asked_ns - other->asked_ns >= TOGETHER_NS && !c->is_silent) ||
+		    (q->asked_ns - other->asked_ns >= TOGETHER_NS && !c->race.is_silent) ||
 		    !bytes_equal(request, buffer_view(&other->asked)))
 			continue;
 		follow(q, other);

@@ -17,7 +17,7 @@
  *
  * Each connection looks its server's name up again, since addresses change. For the same reason, a
  * connection that leads to another cell takes no further calls. A silent connection keeps its calls
- * and links until a new one is answered first (race.c).
+ * and links until a new one is answered first (race/race.h).
  *
  * A disconnected link reports nothing any more. Every question is answered exactly once, unless its
  * user ends before.

@@ -6,7 +6,7 @@
  *   connection.c         connections to servers: their sockets, what is sent and received
  *   pool.c               the connections that users share
  *   old_address.c        distrusts a remembered address until DNS confirms it
- *   race.c               replaces a silent connection, if a new one is answered first
+ *   racing.c             replaces a silent connection, if a new one is answered first
  *   http2.c              the gRPC calls on a connection, by nghttp2
  *   tls.c                TLS on a connection, by OpenSSL (openssl.c)
  *   credentials.c        the files for TLS: certificate, key, trusted authorities
@@ -32,6 +32,7 @@
 #include "base/table.h"
 #include "base/time.h"
 #include "base/timers.h"
+#include "race/race.h"
 
 #define CONTAINER_OF(pointer, type, member)                                                        \
 	((type *)(void *)((char *)(pointer)-offsetof(type, member)))
@@ -210,9 +211,7 @@ struct connection {
 	struct reconnect_pace pace;                /* of its latest user */
 	struct connection *challenger, *incumbent; /* its opponent in a race; at most one is set */
 	int64_t created_ns;
-	int64_t recovered_ns;   /* when its last race was called off */
-	bool was_stalled;       /* TCP had not delivered its data when it was last raced */
-	bool is_silent;         /* it is established, but has left a call unanswered */
+	struct race race;
 	bool is_replaced;       /* it has lost a race */
 	bool is_backoff_capped; /* see tcp_configure() */
 	bool retired;           /* it takes no new calls and links */
@@ -285,22 +284,22 @@ bool old_address_is_possible(struct connection *c, bool knows_cell);
 bool old_address_rejects(struct connection *c, bool knows_cell, const struct reply *r);
 extern const char old_address_trouble[];
 
-/* ---- race.c ---- */
+/* ---- racing.c ---- */
 
 /* Starts or continues the race of an established connection. */
-void race_begin(struct connection *c, struct transport_user *u);
+void racing_begin(struct connection *c, struct transport_user *u);
 /* Whether a silent connection of a large cell has delivered its data at last. */
-bool race_has_recovered(const struct connection *c);
+bool racing_has_recovered(const struct connection *c);
 /* If so, frees its challenger and returns true. */
-bool race_call_off(struct connection *c);
+bool racing_call_off(struct connection *c);
 /* Notes that bytes have arrived, which may decide a race. */
-void race_heard(struct connection *c);
+void racing_heard(struct connection *c);
 /* Call this when a connection ends. */
-void race_leave(struct connection *c);
-/* Returns when a connection that TCP has made at `reached_ns` may begin its TLS handshake. */
-int64_t race_handshake_at(const struct connection *c, int64_t reached_ns);
+void racing_leave(struct connection *c);
+/* Returns when a connection that TCP has made may begin its TLS handshake. */
+int64_t racing_handshake_at(const struct connection *c);
 /* Whether a handshake has used up its share of the lease. */
-bool race_handshake_is_overdue(const struct connection *c, int64_t now_ns);
+bool racing_handshake_is_overdue(const struct connection *c, int64_t now_ns);
 
 /* ---- question.c ---- */
 

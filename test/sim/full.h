@@ -26,6 +26,7 @@
 
 #include "session/hold.h"
 #include "master/master.h"
+#include "race/race.h"
 #include "session/shared_search.h"
 #include "sim.h"
 
@@ -42,7 +43,7 @@ struct sim_packet {
 	uint64_t pipe;
 	uint64_t question; /* of a unary FindMaster; 0: it belongs to the pipe */
 	uint32_t app, life;
-	bool answered; /* of an answer: the replica gave it; of a lost pipe: it lost a race */
+	bool answered; /* of an answer: the replica gave it */
 	size_t size;
 	uint8_t data[];
 };
@@ -53,6 +54,14 @@ struct sim_pipe_end {
 	uint64_t link;
 };
 
+/* The race of a pipe: see world/racing.h. The times are on the app's clock. */
+struct sim_race {
+	struct race state;
+	int64_t heard_ns, sent_ns;
+	struct race_facts challenger; /* created_ns is 0 if there is none */
+	int64_t step_ns;              /* the true time of the challenger's next step */
+};
+
 struct sim_pipe {
 	uint64_t id;
 	struct sim_pipe_end end;
@@ -61,7 +70,7 @@ struct sim_pipe {
 	int64_t to_host_at_ns, to_app_at_ns;
 	/* A device in between has dropped it: neither end is told, and nothing arrives. */
 	bool forgotten;
-	bool was_deaf; /* a scenario has discarded an answer */
+	struct sim_race race;
 	UT_hash_handle hh, hh_end;
 };
 
@@ -72,8 +81,11 @@ struct sim_pipes {
 };
 
 /* Opens the pipe of a link; this life of the app has opened none with that link before. */
-void sim_pipe_race(struct world *w, uint32_t app, uint32_t life, uint64_t link);
 void sim_pipe_open(struct world *w, uint32_t app, uint32_t life, uint64_t link, uint32_t host);
+/* Returns the pipe of a link, or NULL. */
+struct sim_pipe *sim_pipe_of(struct world *w, uint32_t app, uint32_t life, uint64_t link);
+/* Delays an arrival until the app's network works again. */
+int64_t sim_app_connected_at(const struct world *w, uint32_t app, int64_t at_ns);
 /* Closes the app's end. `silently`: its host vanished, and the other end is never told. */
 void sim_pipe_close(struct world *w, uint32_t app, uint32_t life, uint64_t link, bool silently);
 /* Sends the bytes, or drops them if the pipe is broken. */

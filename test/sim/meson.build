@@ -4,7 +4,7 @@ sim_main = files('main.c')
 sim_sources = []
 foreach folder, names : {
   'world': ['clock', 'disk', 'disk_damage', 'distance', 'faults', 'host', 'host_life', 'host_serve',
-    'mutant', 'net', 'pipe', 'profile', 'queue', 'restored', 'server', 'snapshot', 'unreached',
+    'mutant', 'net', 'pipe', 'profile', 'queue', 'racing', 'restored', 'server', 'snapshot', 'unreached',
     'rollback', 'work', 'world', 'wrong_state'],
   'gray': ['bounds', 'bystander', 'faults', 'neighbour'],
   'fleet': ['fleet'],
@@ -29,7 +29,7 @@ foreach folder, names : {
 endforeach
 # The applications' own parts of the cache and of claims have planted bugs, like the libraries.
 sim_driver = files('apps/cache_copies.c', 'claims/jobs.c')
-sim_deps = [base_dep, engine_dep, session_dep, zookeeper_dep, lin_dep]
+sim_deps = [base_dep, engine_dep, race_dep, session_dep, zookeeper_dep, lin_dep]
 sim_exe = executable('sim', sim_main, sim_sources, sim_driver,
   include_directories: [lib_inc, daemon_inc], dependencies: sim_deps)
 
@@ -97,7 +97,7 @@ test('sim-gray-chaos', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '
   suite: 'sim', timeout: 120)
 
 foreach profile, seeds : {'fleet': '1..2', 'fleet-restart': '1..1', 'fleet-outage': '1..1',
-    'fleet-late': '1..1', 'starved': '1..8'}
+    'fleet-late': '1..1', 'fleet-dropped': '1..2', 'starved': '1..8'}
   if not sanitized or profile == 'starved'
     test('sim-' + profile, sim_exe, suite: ['sim', 'slow'], timeout: 600,
       args: ['--profile', profile, '--seeds', seeds, '--until', '90s'])

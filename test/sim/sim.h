@@ -66,7 +66,8 @@ enum sim_fleet {
 	FLEET_RESTART,
 	FLEET_OUTAGE,
 	FLEET_STARVED,
-	FLEET_LATE
+	FLEET_LATE,
+	FLEET_DROPPED
 };
 
 /* Says what can happen in a run. Rates are in parts per million; a mean time of 0 means never. */
@@ -213,6 +214,7 @@ enum sim_event_kind {
 	EVENT_BYTES_TO_ZK_CLIENT,
 	EVENT_ZK_CLIENT, /* the client `target` may act */
 	EVENT_FLEET,     /* fleet.h */
+	EVENT_RACE,      /* app `target`, link `number`: racing.h */
 };
 
 struct sim_event {

@@ -9,6 +9,7 @@
 #include "gateways/gateways.h"
 #include "gray/gray.h"
 #include "scenario/scenario.h"
+#include "world/racing.h"
 #include "world/rollback.h"
 
 #include <string.h>
@@ -122,11 +123,13 @@ void sim_app_transport(struct world *w, struct sim_app *a, const struct session_
 	else if (action->kind == SESSION_DISCONNECT)
 		sim_pipe_close(w, a->index, a->life, action->link, false);
 	else if (action->kind == SESSION_RACE)
-		sim_pipe_race(w, a->index, a->life, action->link);
+		sim_race_begin(w, a, action->link);
 	else
 		send(w, a, action);
-	if (action->kind == SESSION_SEND)
-		sim_claims_sent(w, a, &action->request);
+	if (action->kind != SESSION_SEND)
+		return;
+	sim_race_sent(w, a, action->link);
+	sim_claims_sent(w, a, &action->request);
 }
 
 static void standby(struct world *w, struct sim_app *a, const struct session_action *action)
@@ -212,6 +215,7 @@ static void on_message(struct world *w, struct sim_app *a, const struct sim_pack
 	uint64_t call_id = 0;
 	struct arena arena;
 
+	sim_race_heard(w, a, p->pipe);
 	sim_copies_report(w, a);
 	arena_init(&arena, ARENA_MAX_BYTES);
 	if (wire_decode_server_envelope((struct bytes){p->data, p->size}, &arena, &call_id, &r,
@@ -248,11 +252,11 @@ static void app_event(struct world *w, struct sim_app *a, struct sim_event *e)
 		on_message(w, a, p);
 		break;
 	case EVENT_PIPE_LOST:
-		if (p->answered)
-			session_link_replaced(a->session, sim_app_now(w, a), p->pipe);
-		else
-			session_link_lost(a->session, sim_app_now(w, a), p->pipe, NULL);
+		session_link_lost(a->session, sim_app_now(w, a), p->pipe, NULL);
 		sim_app_carry_out(w, a);
+		break;
+	case EVENT_RACE:
+		sim_race_step(w, a, e);
 		break;
 	case EVENT_ANSWER:
 		on_answer(w, a, p);

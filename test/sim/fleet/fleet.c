@@ -12,6 +12,11 @@
 #define GROUP_QUESTIONS_MAX 1000
 /* A holder needs one for a random replica, and mostly another for the master. */
 #define RESTART_HANDSHAKES_PERCENT 220
+#define DROPPED_NS (5 * NS_PER_S)
+/* One holder in this many loses its connection in the outage, and few others need a handshake. */
+#define DROPPED_FORGETS 10
+#define DROPPED_HANDSHAKES_PERCENT 20
+#define STALL_NS (4 * NS_PER_S)
 #define STARVED_FROM_NS (10 * NS_PER_S)
 #define STARVED_UNTIL_NS (40 * NS_PER_S)
 #define RECOVERED_NS (85 * NS_PER_S)
@@ -19,7 +24,7 @@
 /* The transport closes a connection without calls after this time. */
 #define IDLE_NS (10 * NS_PER_S)
 
-enum step { STEP_SAMPLE, STEP_FAULT, STEP_STARVE, STEP_RECOVERED };
+enum step { STEP_SAMPLE, STEP_FAULT, STEP_STARVE, STEP_STALL, STEP_RECOVERED };
 
 static void plan(struct world *w, enum step step, uint32_t host, int64_t at_ns)
 {
@@ -80,6 +85,18 @@ enum contact sim_fleet_contact(const void *app, const char *address)
 								: CONTACT_ESTABLISHED;
 }
 
+int64_t sim_fleet_handshake(struct world *w, uint32_t app, uint32_t host)
+{
+	struct host *h = &w->hosts[host];
+
+	h->handshakes_until_ns = time_later(h->handshakes_until_ns, w->now_ns);
+	if (w->now_ns >= STARTED_NS)
+		h->handshakes_until_ns += w->options->profile->handshake_ns;
+	if (w->now_ns >= FAULT_NS && session_is_searching(w->apps->apps[app].session))
+		w->apps->apps[app].handshakes++;
+	return h->handshakes_until_ns;
+}
+
 int64_t sim_fleet_connected_at(struct world *w, uint32_t app, uint32_t host, int64_t at_ns)
 {
 	struct host *h = &w->hosts[host];
@@ -88,14 +105,8 @@ int64_t sim_fleet_connected_at(struct world *w, uint32_t app, uint32_t host, int
 	if (w->options->profile->handshake_ns == 0 || h->state == HOST_DOWN)
 		return at_ns;
 	c = &w->apps->apps[app].connections[host];
-	if (!is_connected(w, &w->apps->apps[app], host)) {
-		h->handshakes_until_ns = time_later(h->handshakes_until_ns, w->now_ns);
-		if (w->now_ns >= STARTED_NS)
-			h->handshakes_until_ns += w->options->profile->handshake_ns;
-		if (w->now_ns >= FAULT_NS && session_is_searching(w->apps->apps[app].session))
-			w->apps->apps[app].handshakes++;
-		*c = (struct sim_connection){h->process, h->handshakes_until_ns, 0};
-	}
+	if (!is_connected(w, &w->apps->apps[app], host))
+		*c = (struct sim_connection){h->process, sim_fleet_handshake(w, app, host), 0};
 	at_ns = time_later(at_ns, c->ready_ns);
 	c->until_ns = time_later(c->until_ns, at_ns + IDLE_NS);
 	return at_ns;
@@ -146,10 +157,38 @@ static void starve(struct world *w, struct host *h)
 	plan(w, STEP_STARVE, h->index, w->now_ns + waits_ns + 100 * NS_PER_MS);
 }
 
+/* After the outage, each connection stays silent until TCP retransmits. */
+static void drop_packets(struct world *w)
+{
+	for (uint32_t i = w->options->clients; i < w->apps->count; i++) {
+		const int64_t end_ns = w->now_ns + DROPPED_NS;
+
+		w->apps->apps[i].cut_off_until_ns = end_ns;
+		sim_pipes_app_late(w, i, end_ns + rng_between(&w->fault_rng, 0, NS_PER_S));
+		sim_pipes_app_lags(w, i, end_ns + rng_between(&w->fault_rng, 0, 2 * NS_PER_S));
+		if (i % DROPPED_FORGETS == 0)
+			sim_pipes_app_forgotten(w, i);
+	}
+	plan(w, STEP_STALL, 0, w->now_ns + 2 * MASTER_LEASE_DEFAULT_NS);
+	plan(w, STEP_RECOVERED, 0, RECOVERED_NS);
+}
+
+static void stall(struct world *w)
+{
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		if (w->hosts[i].state == HOST_UP)
+			pause_for(w, &w->hosts[i], STALL_NS);
+	}
+}
+
 static void fault(struct world *w)
 {
 	const enum sim_fleet kind = w->options->profile->fleet;
 
+	if (kind == FLEET_DROPPED) {
+		drop_packets(w);
+		return;
+	}
 	for (uint32_t i = 0; i < w->host_count; i++) {
 		struct host *h = &w->hosts[i];
 
@@ -194,13 +233,13 @@ static void check_recovered(struct world *w)
 	}
 }
 
-static void check_handshakes(struct world *w)
+static void check_handshakes(struct world *w, uint32_t percent)
 {
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < w->apps->count; i++)
 		count += w->apps->apps[i].handshakes;
-	if (count * 100 > w->apps->count * RESTART_HANDSHAKES_PERCENT)
+	if (count * 100 > w->apps->count * percent)
 		sim_fail(w, "%u clients needed %u handshakes to return", w->apps->count, count);
 }
 
@@ -227,8 +266,8 @@ void sim_fleet_news(struct world *w, const struct sim_app *a, enum session_state
 {
 	const enum sim_fleet kind = w->options->profile->fleet;
 
-	if (state == SESSION_JEOPARDY && a->visitor != NULL &&
-	    (kind == FLEET_FAILOVER || kind == FLEET_OUTAGE || kind == FLEET_STARVED))
+	if (state == SESSION_JEOPARDY && a->visitor != NULL && kind != FLEET_NONE &&
+	    kind != FLEET_RESTART && kind != FLEET_LATE)
 		sim_fail(w, "a%u: the lease of a healthy holder runs out", a->index);
 }
 
@@ -246,9 +285,14 @@ void sim_fleet_event(struct world *w, const struct sim_event *e)
 	case STEP_STARVE:
 		starve(w, &w->hosts[e->target]);
 		break;
+	case STEP_STALL:
+		stall(w);
+		break;
 	case STEP_RECOVERED:
 		if (w->options->profile->fleet == FLEET_RESTART)
-			check_handshakes(w);
+			check_handshakes(w, RESTART_HANDSHAKES_PERCENT);
+		else if (w->options->profile->fleet == FLEET_DROPPED)
+			check_handshakes(w, DROPPED_HANDSHAKES_PERCENT);
 		else
 			check_recovered(w);
 		break;

@@ -8,6 +8,8 @@
  *   - Until the fault, every holder has three quarters of its lease left at all times.
  *   - FLEET_FAILOVER, FLEET_OUTAGE, FLEET_STARVED: no holder's lease runs out at the client.
  *   - FLEET_RESTART: the holders need few handshakes to return.
+ *   - FLEET_DROPPED: the holders' network drops all packets for a while, and later all replicas
+ *     stall. No lease runs out, and only the holders whose connections have died need a handshake.
  *   - FLEET_LATE: the cell is down for longer than a lease. Half of the holders run in groups that
  *     share their search, and a group asks about as often as one holder with a call. The others
  *     do not ask faster when their leases run out.
@@ -28,6 +30,8 @@ void sim_fleet_join(struct world *w, struct sim_app *a);
 void sim_fleet_asked(struct world *w, struct sim_app *a, uint32_t host);
 /* Takes a change of a holder's state. */
 void sim_fleet_news(struct world *w, const struct sim_app *a, enum session_state state);
+/* Queues a handshake of the app at the host, and returns when it is over. */
+int64_t sim_fleet_handshake(struct world *w, uint32_t app, uint32_t host);
 /* Returns when a message that would arrive at `at_ns` does so, after its handshake. */
 int64_t sim_fleet_connected_at(struct world *w, uint32_t app, uint32_t host, int64_t at_ns);
 void sim_fleet_standby(struct world *w, struct sim_app *a, uint32_t host, int64_t for_ns);

@@ -44,7 +44,7 @@ struct sim_pipe *sim_pipe_find(struct world *w, uint64_t id)
 	return p;
 }
 
-static struct sim_pipe *pipe_of(struct world *w, uint32_t app, uint32_t life, uint64_t link)
+struct sim_pipe *sim_pipe_of(struct world *w, uint32_t app, uint32_t life, uint64_t link)
 {
 	struct sim_pipe_end end = {.app = app, .life = life, .link = link};
 	struct sim_pipe *p;
@@ -105,7 +105,7 @@ static void notify_app(struct world *w, struct sim_pipe *p)
 
 void sim_pipe_close(struct world *w, uint32_t app, uint32_t life, uint64_t link, bool silently)
 {
-	struct sim_pipe *p = pipe_of(w, app, life, link);
+	struct sim_pipe *p = sim_pipe_of(w, app, life, link);
 
 	if (p == NULL)
 		return;
@@ -136,36 +136,11 @@ static int64_t in_order(struct world *w, const struct sim_pipe *p, int64_t *last
 	return at_ns;
 }
 
-/* Delays an arrival until the app's network works again. */
-static int64_t when_connected(const struct world *w, uint32_t app, int64_t at_ns)
+int64_t sim_app_connected_at(const struct world *w, uint32_t app, int64_t at_ns)
 {
 	int64_t until_ns = w->apps->apps[app].cut_off_until_ns;
 
 	return at_ns < until_ns ? until_ns : at_ns;
-}
-
-/* A new connection wins if the host answers it, and the fault lies with this pipe alone. */
-void sim_pipe_race(struct world *w, uint32_t app, uint32_t life, uint64_t link)
-{
-	const struct sim_pipe *p = pipe_of(w, app, life, link);
-	struct sim_packet *won;
-	int64_t at_ns;
-
-	if (p == NULL || w->hosts[p->host].state != HOST_UP ||
-	    when_connected(w, app, sim_reached_at(w, p->host, w->now_ns)) > w->now_ns)
-		return;
-	at_ns = w->now_ns + 2 * (sim_net_arrival(w, app, p->host) - w->now_ns);
-	if (!p->forgotten && !p->was_deaf &&
-	    (p->process == 0 || p->process == w->hosts[p->host].process) &&
-	    (w->options->profile->handshake_ns != 0 ||
-	     time_later(p->to_host_at_ns, p->to_app_at_ns) <= at_ns))
-		return;
-	won = packet_new(NULL);
-	*won = (struct sim_packet){.pipe = link, .app = app, .life = life, .answered = true};
-	sim_push(w, &(struct sim_event){.at_ns = at_ns,
-					.kind = EVENT_PIPE_LOST,
-					.target = app,
-					.payload = won});
 }
 
 void sim_pipes_app_cut_off(struct world *w, uint32_t app)
@@ -218,7 +193,7 @@ static void may_break(struct world *w, struct sim_pipe *p)
 void sim_pipe_to_host(struct world *w, uint32_t app, uint32_t life, uint64_t link,
 		      const struct buffer *bytes)
 {
-	struct sim_pipe *p = pipe_of(w, app, life, link);
+	struct sim_pipe *p = sim_pipe_of(w, app, life, link);
 	struct sim_packet *packet;
 
 	if (p == NULL || p->forgotten)
@@ -227,7 +202,8 @@ void sim_pipe_to_host(struct world *w, uint32_t app, uint32_t life, uint64_t lin
 	packet->pipe = p->id;
 	packet->app = app;
 	packet->life = life;
-	p->to_host_at_ns = when_connected(w, app, sim_reached_at(w, p->host, p->to_host_at_ns));
+	p->to_host_at_ns = sim_app_connected_at(w, app,
+						sim_reached_at(w, p->host, p->to_host_at_ns));
 	p->to_host_at_ns = sim_fleet_connected_at(w, app, p->host, p->to_host_at_ns);
 	sim_push(w, &(struct sim_event){.at_ns = in_order(w, p, &p->to_host_at_ns),
 					.kind = EVENT_PACKET_TO_HOST,
@@ -243,16 +219,14 @@ void sim_pipe_to_app(struct world *w, uint64_t pipe, const struct buffer *bytes)
 
 	if (p == NULL || p->forgotten)
 		return;
-	if (sim_scenario_deaf(w, p->end.app)) {
-		p->was_deaf = true;
+	if (sim_scenario_deaf(w, p->end.app))
 		return;
-	}
 	packet = packet_new(bytes);
 	packet->pipe = p->end.link;
 	packet->app = p->end.app;
 	packet->life = p->end.life;
-	p->to_app_at_ns = when_connected(w, p->end.app,
-					 sim_reached_at(w, p->host, p->to_app_at_ns));
+	p->to_app_at_ns = sim_app_connected_at(w, p->end.app,
+					       sim_reached_at(w, p->host, p->to_app_at_ns));
 	sim_push(w, &(struct sim_event){.at_ns = in_order(w, p, &p->to_app_at_ns),
 					.kind = EVENT_PACKET_TO_APP,
 					.target = p->end.app,
@@ -308,7 +282,8 @@ void sim_ask(struct world *w, uint32_t app, uint32_t life, uint64_t question, ui
 {
 	struct sim_packet *packet = packet_new(bytes), *late = packet_new(NULL);
 	const int64_t at_ns = sim_reached_at(w, host,
-					     when_connected(w, app, sim_net_arrival(w, app, host)));
+					     sim_app_connected_at(w, app,
+								  sim_net_arrival(w, app, host)));
 
 	packet->question = question;
 	packet->app = app;

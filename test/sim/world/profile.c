@@ -222,6 +222,11 @@ static const struct sim_profile profiles[] = {
 		FLEET, .fleet = FLEET_LATE, .visitors = 4000,
 	},
 	{
+		/* The holders' packets are dropped for a while, and some connections stay dead. */
+		.name = "fleet-dropped",
+		FLEET, .fleet = FLEET_DROPPED, .visitors = 600, .handshake_ns = 12 * NS_PER_MS,
+	},
+	{
 		/* The replicas get the processor for a moment, twice a second. */
 		.name = "starved",
 		FLEET, .fleet = FLEET_STARVED, .visitors = 20,

@@ -202,6 +202,7 @@ static void handle(struct world *w, struct sim_event *e)
 		break;
 	case EVENT_PACKET_TO_APP:
 	case EVENT_PIPE_LOST:
+	case EVENT_RACE:
 	case EVENT_ANSWER:
 	case EVENT_APP_TICK:
 	case EVENT_APP_ACT:
