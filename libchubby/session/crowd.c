@@ -54,12 +54,15 @@ int64_t crowd_least_pause_ns(const struct session *s)
 
 struct reconnect_pace session_pace(const struct session *s)
 {
+	const bool may_use_balancer = server_may_be_balancer(s, &s->servers[s->link_server]);
+
 	return (struct reconnect_pace){
 		.lease_end_ns = s->lease_end_ns,
 		.least_pause_ns = crowd_least_pause_ns(s),
 		.is_large_cell = crowd_is_there(s),
-		.may_use_balancer = server_may_be_balancer(s, &s->servers[s->link_server]),
-		.keeps_handshake = newcomer_keeps_handshake(s),
+		.may_use_balancer = may_use_balancer,
+		.keeps_handshake = crowd_is_there(s) ? !may_use_balancer
+						     : newcomer_keeps_handshake(s),
 	};
 }
 
@@ -84,7 +87,7 @@ int64_t crowd_retry_ns(const struct session *s)
 
 	if (!crowd_is_there(s) || !crowd_is_calm(s))
 		return 0;
-	return (s->now_ns < s->lease_end_ns ? pause_ns : 2 * pause_ns) / shared_search_weight(s);
+	return pause_ns / shared_search_weight(s);
 }
 
 int64_t crowd_poll_ns(const struct session *s)

@@ -241,7 +241,7 @@ static void master_named(struct session *s, struct server *teller, uint32_t mast
 
 		pause_ns = time_later(pause_ns, newcomer_ask_again_ns(s));
 		if (server_contact(s, &s->servers[master]) == CONTACT_HANDSHAKE)
-			pause_ns = time_later(pause_ns, 2 * crowd_poll_ns(s));
+			pause_ns = time_later(pause_ns, crowd_poll_ns(s));
 		teller->ask_at_ns = s->now_ns + rng_between(&s->rng, pause_ns / 2, pause_ns);
 		return;
 	}
@@ -267,6 +267,17 @@ static void question_end(struct session *s, struct server *v, bool answered, enu
 	v->referral = NULL;
 	v->named_ns = s->now_ns;
 	trial_note(&s->trials.of[v - s->servers], s->now_ns, answered, e);
+}
+
+/* The connection of a question that has timed out may have recovered, or may have been replaced. In
+ * a large cell, it may also still wait for its handshake. A pending question then learns of the
+ * master as soon as that is over, before further replicas have done theirs. */
+static bool is_worth_asking_at_once(const struct session *s, const struct server *v)
+{
+	const enum contact contact = server_contact(s, v);
+
+	return contact == CONTACT_ESTABLISHED ||
+	       (contact == CONTACT_HANDSHAKE && crowd_is_there(s));
 }
 
 void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool answered,
@@ -310,9 +321,8 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 			return;
 		}
 		v->ask_at_ns = retry_ns(s, v, answered ? 0 : crowd_least_pause_ns(s));
-		if (!answered && r->error == ERROR_DEADLINE_EXCEEDED &&
-		    server_contact(s, v) == CONTACT_ESTABLISHED)
-			v->ask_at_ns = now_ns; /* its connection has recovered, or was replaced */
+		if (v->timed_out && is_worth_asking_at_once(s, v))
+			v->ask_at_ns = now_ns;
 		else if (!answered || other || !crowd_is_there(s))
 			ask_another(s);
 		find_tick(s);
