@@ -129,7 +129,7 @@ void tls_connection_new(struct tls_acceptor *a, int fd, const struct names_place
 		limit_report(HIT_HANDSHAKES, HANDSHAKES_MAX, oldest->address);
 		tls_connection_free(a, oldest);
 	}
-	(void)tcp_configure(fd, UNACKNOWLEDGED_MS);
+	tcp_configure(fd, UNACKNOWLEDGED_MS);
 	c = mem_zalloc(sizeof(*c));
 	c->state = CONNECTION_HANDSHAKE;
 	c->client = (struct connection_socket){.fd = fd, .connection = c, .writable = true};

@@ -2,9 +2,6 @@
 
 #include <stddef.h>
 
-/* The time that a replica gets for its answer after an outage, if the lease allows. Its own
- * direction may still be in TCP's backoff. */
-#define RECOVERY_NS (3 * NS_PER_S)
 #define HANDSHAKE_MIN_NS (1 * NS_PER_S)
 /* How long one challenger of a large cell keeps the others waiting, if the lease allows. */
 #define TURN_NS (4 * NS_PER_S)
@@ -12,11 +9,6 @@
 #define PROGRESS_NS (400 * NS_PER_MS)
 /* This much of the lease is enough for a new connection with a round trip of 0.3 seconds. */
 #define LAST_RESORT_NS (3500 * NS_PER_MS)
-
-static int64_t turn_ns(const struct reconnect_pace *pace, int64_t now_ns)
-{
-	return reconnect_bound_ns(TURN_NS, pace->lease_end_ns, now_ns);
-}
 
 void race_doubt(struct race *r)
 {
@@ -31,16 +23,10 @@ void race_heard(struct race *r)
 /* A replica holds a question until there is a master, so after an outage only TCP's acknowledgement
  * shows that the connection works. A prompt acknowledgement proves nothing: it may come from a
  * proxy that has lost the replica. */
-bool race_has_recovered(const struct race *r, const struct race_facts *incumbent)
+bool race_call_off(struct race *r, const struct race_facts *incumbent)
 {
-	return r->was_stalled && incumbent->pace.is_large_cell && !incumbent->has_unacknowledged;
-}
-
-bool race_call_off(struct race *r, const struct race_facts *incumbent, int64_t now_ns)
-{
-	if (!race_has_recovered(r, incumbent))
+	if (!r->was_stalled || !incumbent->pace.is_large_cell || incumbent->has_unacknowledged)
 		return false;
-	r->recovered_ns = now_ns;
 	race_heard(r);
 	return true;
 }
@@ -50,8 +36,7 @@ bool race_handshake_is_overdue(const struct race_facts *c, int64_t now_ns)
 	const int64_t left_ns = c->pace.lease_end_ns - now_ns;
 
 	return c->contact == CONTACT_HANDSHAKE && left_ns > 0 &&
-	       now_ns - c->connected_ns >=
-		       time_later(left_ns / (c->pace.is_large_cell ? 2 : 4), HANDSHAKE_MIN_NS);
+	       now_ns - c->connected_ns >= time_later(left_ns / 4, HANDSHAKE_MIN_NS);
 }
 
 /* The server's kernel has acknowledged all requests, so the server is slow, and a new connection
@@ -64,23 +49,15 @@ static bool is_only_slow(const struct race_facts *c, const struct reconnect_pace
 	       pace->lease_end_ns - now_ns > LAST_RESORT_NS + pace->least_pause_ns;
 }
 
-static bool is_recovering(const struct race *r, const struct race_facts *c,
-			  const struct reconnect_pace *pace, int64_t now_ns)
-{
-	return c->heard_ns < r->recovered_ns &&
-	       now_ns - r->recovered_ns <
-		       reconnect_bound_ns(RECOVERY_NS, pace->lease_end_ns, r->recovered_ns);
-}
-
 struct race_actions race_begin(struct race *r, const struct race_field *field,
 			       const struct reconnect_pace *pace, int64_t now_ns)
 {
 	const struct race_facts *c = field->incumbent, *rival = field->rival;
 	struct race_actions a = {.is_racing = true};
 
-	if (race_call_off(r, c, now_ns))
+	if (race_call_off(r, c))
 		return (struct race_actions){.closes_challenger = field->challenger != NULL};
-	if (is_only_slow(c, pace, now_ns) || is_recovering(r, c, pace, now_ns))
+	if (is_only_slow(c, pace, now_ns))
 		return (struct race_actions){0};
 	r->is_silent = true;
 	r->was_stalled = c->has_unacknowledged;
@@ -92,7 +69,9 @@ struct race_actions race_begin(struct race *r, const struct race_field *field,
 	/* In a large cell, the connections without a link take turns. A predecessor that has not
 	 * reached its server in its turn gives up. */
 	if (pace->is_large_cell && !c->has_link && rival != NULL) {
-		if (rival->reached_ns != 0 || now_ns - rival->created_ns < turn_ns(pace, now_ns))
+		if (rival->reached_ns != 0 ||
+		    now_ns - rival->created_ns <
+			    reconnect_bound_ns(TURN_NS, pace->lease_end_ns, now_ns))
 			return a;
 		a.closes_rival = true;
 	}
@@ -101,24 +80,19 @@ struct race_actions race_begin(struct race *r, const struct race_field *field,
 }
 
 int64_t race_handshake_at(const struct race *r, const struct race_facts *incumbent,
-			  const struct race_facts *challenger, int64_t other_ns)
+			  const struct race_facts *challenger)
 {
 	const struct reconnect_pace *pace = &challenger->pace;
 	const int64_t reached_ns = challenger->reached_ns;
 	const int64_t left_ns = pace->lease_end_ns - reached_ns;
 	const bool follows_outage = r->was_stalled &&
 				    reached_ns - incumbent->sent_ns > RACE_HEAD_START_NS;
-	int64_t at_ns = reached_ns;
 
 	/* Behind a balancer, the incumbent may be the only connection that leads to the master. */
 	if (!pace->is_large_cell && !(pace->may_use_balancer && follows_outage))
-		return at_ns;
-	if (incumbent->is_backoff_capped)
-		at_ns += left_ns > 0 ? time_earlier(RACE_HEAD_START_NS, left_ns / 2)
-				     : RACE_HEAD_START_NS;
-	if (other_ns != 0)
-		at_ns = time_later(at_ns, other_ns + turn_ns(pace, reached_ns));
-	return at_ns;
+		return reached_ns;
+	return reached_ns +
+	       (left_ns > 0 ? time_earlier(RACE_HEAD_START_NS, left_ns / 2) : RACE_HEAD_START_NS);
 }
 
 bool race_is_won(const struct race_facts *challenger, int64_t progress_ns)

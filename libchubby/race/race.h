@@ -21,9 +21,8 @@
 
 /* The state of a connection as an incumbent. It is zero at first, and the host may read it. */
 struct race {
-	int64_t recovered_ns; /* when its last race was called off */
-	bool was_stalled;     /* TCP had not delivered its data when it was last raced */
-	bool is_silent;       /* it is established, but has left a call unanswered */
+	bool was_stalled; /* TCP had not delivered its data when it was last raced */
+	bool is_silent;   /* it is established, but has left a call unanswered */
 };
 
 /* What the host knows about a connection. A time of 0 means that this has not happened yet. */
@@ -32,7 +31,6 @@ struct race_facts {
 	enum contact contact;
 	bool has_link;           /* a session uses it; otherwise it carries only questions */
 	bool has_unacknowledged; /* TCP has not delivered all of its data */
-	bool is_backoff_capped;  /* see tcp_configure() */
 	int64_t created_ns;
 	int64_t reached_ns;    /* when TCP connected, if the handshake has yet to begin */
 	int64_t connected_ns;  /* when the handshake began; later, when the first bytes arrived */
@@ -61,17 +59,15 @@ void race_doubt(struct race *r);
 /* Starts or continues the race of an established connection, for a user with this pace. */
 struct race_actions race_begin(struct race *r, const struct race_field *field,
 			       const struct reconnect_pace *pace, int64_t now_ns);
-/* Whether a silent connection of a large cell has delivered its data at last. */
-bool race_has_recovered(const struct race *r, const struct race_facts *incumbent);
-/* If so, ends the race and returns true. The host then closes the challenger. */
-bool race_call_off(struct race *r, const struct race_facts *incumbent, int64_t now_ns);
+/* Ends the race if a silent connection of a large cell has delivered its data at last, and returns
+ * whether it has. The host then closes the challenger. */
+bool race_call_off(struct race *r, const struct race_facts *incumbent);
 /* Notes that bytes have arrived on the connection. The host closes its challenger. */
 void race_heard(struct race *r);
 
-/* Returns when a challenger that TCP has connected may begin its handshake. `other_ns` is the
- * beginning of the client's latest unanswered handshake, or 0. */
+/* Returns when a challenger that TCP has connected may begin its handshake. */
 int64_t race_handshake_at(const struct race *r, const struct race_facts *incumbent,
-			  const struct race_facts *challenger, int64_t other_ns);
+			  const struct race_facts *challenger);
 /* Whether a handshake has used up its share of the lease. */
 bool race_handshake_is_overdue(const struct race_facts *c, int64_t now_ns);
 /* Whether a challenger that the server has answered replaces its incumbent, on which bytes last

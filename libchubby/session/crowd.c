@@ -9,8 +9,6 @@
  */
 #include "session/search.h"
 
-/* Time for an election, in which clients should not ask. */
-#define ELECTION_NS (500 * NS_PER_MS)
 /* Time after which the session asks a second replica. It doubles for each further one. */
 #define ASK_NEXT_NS (500 * NS_PER_MS)
 #define ASK_NEXT_CALMLY_NS (1 * NS_PER_S)
@@ -23,9 +21,10 @@
 #define PAUSE_FIRST_NS (250 * NS_PER_MS)
 #define PAUSE_DOUBLED_MAX 4u
 #define PAUSE_MOST_WITH_CALL_NS (1 * NS_PER_S)
-/* Leaves several attempts at each replica within the grace period. */
+/* Leaves several attempts at each replica within the grace period. It is less than the time after
+ * which the transport closes an idle connection, so asking again costs no handshake. */
 #define RETRY_MOST_NS (8 * NS_PER_S)
-/* A cell counts as slow at this number of unanswered handshakes. */
+/* With this many unanswered handshakes, the replicas are slow rather than frozen. */
 #define SLOW_HANDSHAKES 3u
 #define DIAL_NEXT_SLOWLY_NS (2 * NS_PER_S)
 
@@ -37,7 +36,7 @@ bool crowd_is_there(const struct session *s)
 /* A connected replica names a master only while it hears from it, so that master is not frozen. */
 static bool is_queued_at_master(const struct session *s)
 {
-	for (uint32_t i = 0; crowd_is_there(s) && i < s->server_count; i++) {
+	for (uint32_t i = 0; i < s->server_count; i++) {
 		const struct server *v = &s->servers[i];
 
 		if (v->referral != NULL && server_contact(s, v) == CONTACT_ESTABLISHED &&
@@ -82,12 +81,9 @@ bool crowd_is_calm(const struct session *s)
  * Otherwise the retries alone could keep a cell from starting again. */
 int64_t crowd_retry_ns(const struct session *s)
 {
-	const int64_t pause_ns = time_earlier(time_later(s->return_within_ns, ASK_NEXT_CALMLY_NS),
-					      RETRY_MOST_NS);
-
 	if (!crowd_is_there(s) || !crowd_is_calm(s))
 		return 0;
-	return pause_ns / shared_search_weight(s);
+	return time_earlier(time_later(s->return_within_ns, ASK_NEXT_CALMLY_NS), RETRY_MOST_NS);
 }
 
 int64_t crowd_poll_ns(const struct session *s)
@@ -127,9 +123,11 @@ int64_t crowd_dial_at_ns(const struct session *s)
 	const bool is_attaching = s->link_state == LINK_ATTACHING &&
 				  server_contact(s, &s->servers[s->link_server]) ==
 					  CONTACT_HANDSHAKE;
-	const bool can_wait = crowd_is_there(s) && crowd_is_calm(s);
+	const bool can_wait = crowd_is_calm(s);
 	uint32_t reached = 0, handshakes = 0;
 
+	if (!crowd_is_there(s))
+		return 0;
 	for (uint32_t i = 0; i < s->server_count; i++) {
 		const enum contact contact = server_contact(s, &s->servers[i]);
 
@@ -139,9 +137,7 @@ int64_t crowd_dial_at_ns(const struct session *s)
 	}
 	if (is_queued_at_master(s) && !server_may_be_balancer(s, &s->servers[0]))
 		return TIME_NEVER;
-	if (s->dialled_ns == 0 || reached == 0 ||
-	    (!crowd_is_there(s) && handshakes < SLOW_HANDSHAKES &&
-	     !(is_attaching && reached > handshakes)))
+	if (s->dialled_ns == 0 || reached == 0)
 		return 0;
 	if (reached >= 2 && reached >= servers_member_count(s) / 2 &&
 	    (handshakes >= SLOW_HANDSHAKES || is_attaching))
@@ -191,7 +187,7 @@ static int64_t pause_most_ns(const struct session *s, bool was_live)
 
 void crowd_put_off(struct session *s, bool was_live)
 {
-	int64_t most_ns, least_ns;
+	int64_t most_ns;
 
 	s->return_at_ns = s->now_ns;
 	if (!crowd_is_there(s))
@@ -199,13 +195,9 @@ void crowd_put_off(struct session *s, bool was_live)
 	s->vain = was_live ? 0 : s->vain + 1;
 	most_ns = pause_most_ns(s, was_live);
 	s->rests_calmly = crowd_is_calm(s);
-	if (crowd_is_calm(s) && shared_search_weight(s) == 1)
-		most_ns = time_later(most_ns, crowd_least_pause_ns(s));
-	if (most_ns <= 0)
-		return;
-	least_ns = was_live ? time_earlier(ELECTION_NS, most_ns / 4) : 0;
-	s->return_at_ns = shared_search_align(s,
-					      s->now_ns + rng_between(&s->rng, least_ns, most_ns));
+	if (most_ns > 0)
+		s->return_at_ns = shared_search_align(s,
+						      s->now_ns + rng_between(&s->rng, 0, most_ns));
 }
 
 bool crowd_is_left(const struct session *s)

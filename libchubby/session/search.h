@@ -69,8 +69,6 @@ bool shared_search_replaces_questions(struct session *s);
 void shared_search_heard(struct session *s);
 /* Notes that the cell is gone. The waiting members then search alone, to find that out at once. */
 void shared_search_abandon(struct session *s);
-/* Returns the number of sessions on whose behalf this one searches, including itself. */
-uint32_t shared_search_weight(const struct session *s);
 /* Rounds a time down to one at which other members wake up too. */
 int64_t shared_search_align(const struct session *s, int64_t at_ns);
 

@@ -36,11 +36,6 @@ static bool is_member(const struct session *s)
 	       s->cell_id.known && !s->by_socket;
 }
 
-uint32_t shared_search_weight(const struct session *s)
-{
-	return is_member(s) && s->shared->searcher == s ? s->shared->members : 1;
-}
-
 void shared_search_heard(struct session *s)
 {
 	struct shared_search *g = s->shared;

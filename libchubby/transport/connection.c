@@ -34,9 +34,9 @@
  * to the next one at the same time, and it does one handshake after the other. A client that
  * hung up and connected again would wait from the beginning. */
 #define GREETING_NS (20 * NS_PER_S)
-/* A client without a lease waits longer, because the server's timeout does not run while the
- * connection is in its listen queue. */
-#define NEWCOMER_GREETING_NS (60 * NS_PER_S)
+/* A client that keeps its handshake waits longer, because the server's timeout does not run while
+ * the connection is in its queue. */
+#define QUEUED_GREETING_NS (60 * NS_PER_S)
 /* Most connections to one address that wait for the first word. A load balancer may have chosen
  * a server that stands still, and may choose another one the second time. */
 #define GREETINGS_MAX 2u
@@ -129,7 +129,7 @@ void connection_doubt(struct connection *c, const struct transport_user *u)
 	int64_t since_ns = c->heard_ns != 0 ? c->heard_ns : c->connected_ns;
 	/* After a slow handshake, a slow answer is no sign of a broken connection either. */
 	const bool is_queued = u->pace.keeps_handshake && (greets || c->doubted) &&
-			       clock_now_ns() - c->created_ns < NEWCOMER_GREETING_NS;
+			       clock_now_ns() - c->created_ns < QUEUED_GREETING_NS;
 	/* The kernel of a busy server would have acknowledged the first bytes. */
 	const bool is_dropped = u->pace.keeps_handshake &&
 				connection_contact(c) == CONTACT_HANDSHAKE &&
@@ -270,7 +270,7 @@ struct connection *connection_to(struct transport_user *u, const char *address, 
 		doubted = doubted != NULL ? doubted : c; /* the first one has waited longest */
 		greetings++;
 	}
-	return greetings >= (u->pace.is_large_cell || u->pace.keeps_handshake ? 1 : GREETINGS_MAX)
+	return greetings >= (u->pace.keeps_handshake ? 1 : GREETINGS_MAX)
 		       ? doubted
 		       : connection_new(u, address, place);
 }
@@ -283,7 +283,7 @@ enum contact transport_contact(const void *user, const char *address)
 
 	for (; c != NULL; c = c->next) {
 		if (connection_contact(c) > best && leads_to(c, u, address, 0) &&
-		    (!c->race.is_silent || racing_has_recovered(c)))
+		    !c->race.is_silent)
 			best = connection_contact(c);
 	}
 	return best;
@@ -362,7 +362,7 @@ void connection_dial_on(struct connection *c, int64_t now_ns)
 		tls_send_to(c->tls, &c->unsent);
 	c->timer.kind = TIMER_CONNECTION;
 	c->connected_ns = now_ns;
-	c->is_backoff_capped = tcp_configure(fd, UNACKNOWLEDGED_MS);
+	tcp_configure(fd, UNACKNOWLEDGED_MS);
 	source_add(t, &c->source, fd, EPOLLIN);
 	connection_due(c);
 	connection_settle(c);

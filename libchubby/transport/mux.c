@@ -278,8 +278,6 @@ void transport_connect(struct transport_user *u, const char *address, uint64_t n
 	DL_APPEND2(u->lanes, l, previous, next);
 	if (c->failed)
 		mux_fail(k);
-	else if (c->race.is_silent)
-		racing_begin(c, u);
 }
 
 void transport_race(struct transport_user *u, uint64_t number)

@@ -87,9 +87,7 @@ void question_tick(struct question *q)
 	int64_t since_ns = connected ? c->connected_ns : dial_began(c->dial);
 
 	(void)racing_call_off(c);
-	since_ns = time_later(since_ns, c->race.recovered_ns);
-	/* The server had less time than that: it is far away, the network was down, or this process
-	 * was late. */
+	/* The server had less time than that: it is far away, or this process was late. */
 	if (since_ns > q->asked_ns && since_ns + q->timeout_ns > c->transport->looked_ns) {
 		timers_set(&c->transport->timers, &q->timer, since_ns + q->timeout_ns + late_ns);
 		return;

@@ -25,7 +25,6 @@ static struct race_facts facts_of(const struct connection *c)
 		.contact = connection_contact(c),
 		.has_link = c->mux != NULL,
 		.has_unacknowledged = c->source.fd < 0 || connection_has_unacknowledged(c),
-		.is_backoff_capped = c->is_backoff_capped,
 		.created_ns = c->created_ns,
 		.reached_ns = c->dial != NULL ? c->dial->reached_ns : 0,
 		.connected_ns = c->connected_ns,
@@ -35,18 +34,11 @@ static struct race_facts facts_of(const struct connection *c)
 	};
 }
 
-bool racing_has_recovered(const struct connection *c)
-{
-	const struct race_facts facts = facts_of(c);
-
-	return race_has_recovered(&c->race, &facts);
-}
-
 bool racing_call_off(struct connection *c)
 {
 	const struct race_facts facts = facts_of(c);
 
-	if (!race_call_off(&c->race, &facts, clock_now_ns()))
+	if (!race_call_off(&c->race, &facts))
 		return false;
 	if (c->challenger != NULL)
 		connection_free(c->challenger);
@@ -103,17 +95,12 @@ void racing_begin(struct connection *c, struct transport_user *u)
 int64_t racing_handshake_at(const struct connection *c)
 {
 	struct race_facts incumbent, challenger;
-	int64_t other_ns = 0;
 
 	if (c->incumbent == NULL)
 		return 0;
-	for (const struct connection *other = *c->list; other != NULL; other = other->next) {
-		if (connection_contact(other) == CONTACT_HANDSHAKE)
-			other_ns = time_later(other_ns, other->connected_ns);
-	}
 	incumbent = facts_of(c->incumbent);
 	challenger = facts_of(c);
-	return race_handshake_at(&c->incumbent->race, &incumbent, &challenger, other_ns);
+	return race_handshake_at(&c->incumbent->race, &incumbent, &challenger);
 }
 
 void racing_leave(struct connection *c)

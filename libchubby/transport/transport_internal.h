@@ -212,10 +212,9 @@ struct connection {
 	struct connection *challenger, *incumbent; /* its opponent in a race; at most one is set */
 	int64_t created_ns;
 	struct race race;
-	bool is_replaced;       /* it has lost a race */
-	bool is_backoff_capped; /* see tcp_configure() */
-	bool retired;           /* it takes no new calls and links */
-	bool served;            /* a question was answered on it */
+	bool is_replaced; /* it has lost a race */
+	bool retired;     /* it takes no new calls and links */
+	bool served;      /* a question was answered on it */
 	bool failed;
 	int64_t failed_ns;           /* the time at which it failed */
 	char trouble[TROUBLE_BYTES]; /* why it failed */
@@ -288,9 +287,7 @@ extern const char old_address_trouble[];
 
 /* Starts or continues the race of an established connection. */
 void racing_begin(struct connection *c, struct transport_user *u);
-/* Whether a silent connection of a large cell has delivered its data at last. */
-bool racing_has_recovered(const struct connection *c);
-/* If so, frees its challenger and returns true. */
+/* See race_call_off(). */
 bool racing_call_off(struct connection *c);
 /* Notes that bytes have arrived, which may decide a race. */
 void racing_heard(struct connection *c);

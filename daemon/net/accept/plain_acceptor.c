@@ -290,7 +290,7 @@ static void give(struct plain_acceptor *a, int fd, int64_t now_ns)
 {
 	struct client_identity *client = identity_of(fd);
 
-	(void)tcp_configure(fd, UNACKNOWLEDGED_MS);
+	tcp_configure(fd, UNACKNOWLEDGED_MS);
 	young_add(a, fd, now_ns);
 	connections_give_plain(a->connections, a->server, fd, client);
 	client_identity_unref(client);

@@ -2,8 +2,6 @@
 #ifndef CHUBBY_BASE_OS_TCP_H
 #define CHUBBY_BASE_OS_TCP_H
 
-#include <stdbool.h>
-
 #define TCP_BACKOFF_CAP_MS 1000
 
 /*
@@ -11,8 +9,8 @@
  * fail when data stays unacknowledged for `unacknowledged_ms`. With exponential backoff, a
  * connection would remain silent for up to twice as long as a network outage.
  *
- * Returns whether the backoff is capped at TCP_BACKOFF_CAP_MS, which requires Linux 6.15.
+ * The backoff is capped at TCP_BACKOFF_CAP_MS only from Linux 6.15 on.
  */
-bool tcp_configure(int fd, int unacknowledged_ms);
+void tcp_configure(int fd, int unacknowledged_ms);
 
 #endif

@@ -26,7 +26,6 @@ static struct race_facts facts_of(struct world *w, const struct sim_app *a,
 		.contact = CONTACT_ESTABLISHED,
 		.has_link = true,
 		.has_unacknowledged = has_unacknowledged(w, p),
-		.is_backoff_capped = true,
 		.heard_ns = p->race.heard_ns,
 		.sent_ns = p->race.sent_ns,
 	};
@@ -84,13 +83,13 @@ static void dial(struct world *w, struct sim_app *a, struct sim_pipe *p)
 	const int64_t now_ns = sim_app_now(w, a);
 	int64_t at_ns;
 
-	if (race_call_off(&p->race.state, &incumbent, now_ns)) {
+	if (race_call_off(&p->race.state, &incumbent)) {
 		challenger_close(p);
 		return;
 	}
 	if (c->reached_ns == 0)
 		c->reached_ns = now_ns;
-	at_ns = race_handshake_at(&p->race.state, &incumbent, c, 0);
+	at_ns = race_handshake_at(&p->race.state, &incumbent, c);
 	if (now_ns < at_ns) {
 		step_at(w, p, time_later(sim_clock_true(&a->clock, at_ns), w->now_ns + 1));
 		return;

@@ -53,7 +53,6 @@ static void spread(void **state)
 		assert_int_equal(find(&c, SESSION_ASK)->request.find_master.lost.n, 3);
 		end(&c);
 	}
-	/* Hardly any while a new master is elected. */
 	for (int i = 0; i < 4; i++)
 		assert_in_range(quarters[i], CLIENTS / 20, CLIENTS / 2);
 }
