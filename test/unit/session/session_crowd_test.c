@@ -150,6 +150,94 @@ static void one_handshake_at_a_time(void **state)
 	end(&c);
 }
 
+static enum contact only_a_is_ready(const void *context, const char *address)
+{
+	return address[0] == 'a'   ? CONTACT_ESTABLISHED
+	       : address[0] == 'b' ? CONTACT_HANDSHAKE
+				   : CONTACT_NONE;
+}
+
+static enum contact all_in_handshake(const void *context, const char *address)
+{
+	return CONTACT_HANDSHAKE;
+}
+
+/* A restarted cell has long queues. A client without a pending question would learn of the master
+ * only after the other replicas that it has dialled had done their handshakes too. */
+static void a_question_waits_for_its_handshake(void **state)
+{
+	struct client c;
+	struct session_action asked;
+
+	(void)lose(&c, 1, NS_PER_S);
+	(void)until_asked(&c);
+	asked = *find(&c, SESSION_ASK);
+	session_observe(c.s, all_in_handshake, NULL);
+	answer_unavailable(&c, asked.question);
+	assert_int_equal(count_of(&c, SESSION_ASK), 1);
+	assert_int_equal(find(&c, SESSION_ASK)->server, asked.server);
+	assert_true(session_pace(c.s).keeps_handshake);
+	end(&c);
+}
+
+/* While the client queues at the master, it asks a connected replica rarely, but before the
+ * transport closes their idle connection after 10 seconds. It dials no other replica. */
+static void queueing_costs_no_further_handshake(void **state)
+{
+	struct client c;
+	int64_t began;
+	uint32_t asked = 0;
+
+	(void)lose(&c, 1, NS_PER_S);
+	c.s->return_within_ns = 60 * NS_PER_S;
+	session_observe(c.s, only_a_is_ready, NULL);
+	at(&c, LEASE);
+	for (began = c.now; c.now - began < 30 * NS_PER_S;) {
+		const struct client before = c;
+
+		for (uint32_t i = 0; i < before.count; i++) {
+			if (before.got[i].kind != SESSION_ASK || before.got[i].server != 0)
+				continue;
+			asked++;
+			answer_question(&c, before.got[i].question, "b:2", 4);
+		}
+		assert_true(asked == 0 || c.now - c.s->servers[0].named_ns < 10 * NS_PER_S);
+		at(&c, session_next_tick(c.s) - c.now);
+	}
+	assert_in_range(asked, 3, 9);
+	end(&c);
+}
+
+/* Returns how often the client attaches in 8 seconds to a master that refuses it. */
+static uint32_t attaches_in_vain(bool has_call)
+{
+	struct client c;
+	uint32_t attaches = 0;
+	int context;
+
+	(void)lose(&c, 1, NS_PER_S);
+	c.s->lease_end_ns += 4 * LEASE; /* A shorter lease would limit the pauses. */
+	if (has_call)
+		call(&c, MESSAGE_SET_CONTENTS, TIME_NEVER, &context);
+	(void)until_asked(&c);
+	for (const int64_t began = c.now; c.now - began < 8 * NS_PER_S; (void)until_asked(&c)) {
+		answer_question(&c, find(&c, SESSION_ASK)->question, "b:2", 4);
+		if (find(&c, SESSION_CONNECT) == NULL)
+			continue;
+		attaches++;
+		session_link_lost(c.s, c.now, find(&c, SESSION_CONNECT)->link, NULL);
+		look(&c);
+	}
+	end(&c);
+	return attaches;
+}
+
+static void failed_attaches_back_off(void **state)
+{
+	assert_in_range(attaches_in_vain(false), 3, 10);
+	assert_in_range(attaches_in_vain(true), 11, 25);
+}
+
 /* Another attach would join the end of the master's queue. */
 static void awaits_a_slow_master(void **state)
 {
@@ -254,6 +342,9 @@ int main(void)
 		cmocka_unit_test(retries_follow_the_size),
 		cmocka_unit_test(pauses_end_within_the_lease),
 		cmocka_unit_test(one_handshake_at_a_time),
+		cmocka_unit_test(a_question_waits_for_its_handshake),
+		cmocka_unit_test(queueing_costs_no_further_handshake),
+		cmocka_unit_test(failed_attaches_back_off),
 		cmocka_unit_test(awaits_a_slow_master),
 		cmocka_unit_test(after_a_slow_attach),
 		cmocka_unit_test(with_a_call),
