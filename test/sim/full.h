@@ -220,12 +220,12 @@ struct sim_app {
 	bool alive, paused, closing;
 	struct sim_clock clock;
 	const struct world *world;
-	uint32_t handshakes;           /* since the fault of a fleet */
-	struct shared_search search;   /* of the group that begins with this app */
-	uint32_t group_questions;      /* since the fault of a fleet */
-	int64_t asked_ns[MEMBERS_MAX]; /* when it last asked each replica for the master */
-	int64_t cut_off_until_ns;      /* nothing from or to it arrives before */
-	struct session *session;       /* owned; NULL between lives */
+	uint32_t handshakes, questions; /* since the fault of a fleet */
+	struct shared_search search;    /* of the group that begins with this app */
+	uint32_t group_questions;       /* since the fault of a fleet */
+	int64_t asked_ns[MEMBERS_MAX];  /* when it last asked each replica for the master */
+	int64_t cut_off_until_ns;       /* nothing from or to it arrives before */
+	struct session *session;        /* owned; NULL between lives */
 	char command[16];
 	uint64_t last_handle;
 	int64_t tick_at_ns;  /* true time of the tick that is in the queue */

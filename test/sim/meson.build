@@ -153,7 +153,7 @@ test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [s
 # The timeouts leave room to search for detections that a change has moved to other seeds.
 if not sanitized
   test('sim-mutants-some', find_program('mutants'), suite: ['sim', 'slow'], timeout: 900,
-    args: [sim_mutants_exe, 'scenarios', 'bare', 'claims', 'lines', 'restore'])
+    args: [sim_mutants_exe, 'scenarios', 'bare', 'claims', 'lines', 'restore', 'fleet-dropped'])
   test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe],
     suite: ['sim', 'slow', 'nightly'], timeout: 3000, priority: 1)
 endif

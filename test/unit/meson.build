@@ -79,6 +79,9 @@ unit_tests = {
     'zookeeper_timing': [zookeeper_dep],
     'zookeeper_snapshots': [zookeeper_dep],
   },
+  'race': {
+    'race': [race_dep],
+  },
   'session': {
     'hold': [session_dep],
     'session': [session_dep],

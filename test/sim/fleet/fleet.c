@@ -12,10 +12,12 @@
 #define GROUP_QUESTIONS_MAX 1000
 /* A holder needs one for a random replica, and mostly another for the master. */
 #define RESTART_HANDSHAKES_PERCENT 220
+#define RESTART_QUESTIONS_PERCENT 1650
 #define DROPPED_NS (5 * NS_PER_S)
 /* One holder in this many loses its connection in the outage, and few others need a handshake. */
 #define DROPPED_FORGETS 10
 #define DROPPED_HANDSHAKES_PERCENT 20
+#define DROPPED_QUESTIONS_PERCENT 1560
 #define STALL_NS (4 * NS_PER_S)
 #define STARVED_FROM_NS (10 * NS_PER_S)
 #define STARVED_UNTIL_NS (40 * NS_PER_S)
@@ -233,14 +235,19 @@ static void check_recovered(struct world *w)
 	}
 }
 
-static void check_handshakes(struct world *w, uint32_t percent)
+static void check_costs(struct world *w, uint32_t handshakes_percent, uint32_t questions_percent)
 {
-	uint32_t count = 0;
+	uint32_t handshakes = 0, questions = 0;
 
-	for (uint32_t i = 0; i < w->apps->count; i++)
-		count += w->apps->apps[i].handshakes;
-	if (count * 100 > w->apps->count * percent)
-		sim_fail(w, "%u clients needed %u handshakes to return", w->apps->count, count);
+	for (uint32_t i = 0; i < w->apps->count; i++) {
+		handshakes += w->apps->apps[i].handshakes;
+		questions += w->apps->apps[i].questions;
+	}
+	if (handshakes * 100 > w->apps->count * handshakes_percent)
+		sim_fail(w, "%u clients needed %u handshakes to return", w->apps->count,
+			 handshakes);
+	else if (questions * 100 > w->apps->count * questions_percent)
+		sim_fail(w, "%u clients needed %u questions to return", w->apps->count, questions);
 }
 
 /* Jitter may shorten a pause to a third of the least one; a quarter allows for clock drift. */
@@ -250,6 +257,7 @@ void sim_fleet_asked(struct world *w, struct sim_app *a, uint32_t host)
 	const int64_t pause_ns = w->now_ns - a->asked_ns[host];
 	struct sim_app *group = group_of(w, a);
 
+	a->questions += w->now_ns >= FAULT_NS;
 	if (w->options->profile->fleet != FLEET_LATE || a->visitor == NULL ||
 	    w->hosts[host].state != HOST_DOWN || w->calm)
 		return;
@@ -290,9 +298,9 @@ void sim_fleet_event(struct world *w, const struct sim_event *e)
 		break;
 	case STEP_RECOVERED:
 		if (w->options->profile->fleet == FLEET_RESTART)
-			check_handshakes(w, RESTART_HANDSHAKES_PERCENT);
+			check_costs(w, RESTART_HANDSHAKES_PERCENT, RESTART_QUESTIONS_PERCENT);
 		else if (w->options->profile->fleet == FLEET_DROPPED)
-			check_handshakes(w, DROPPED_HANDSHAKES_PERCENT);
+			check_costs(w, DROPPED_HANDSHAKES_PERCENT, DROPPED_QUESTIONS_PERCENT);
 		else
 			check_recovered(w);
 		break;

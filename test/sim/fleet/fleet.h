@@ -7,9 +7,10 @@
  *
  *   - Until the fault, every holder has three quarters of its lease left at all times.
  *   - FLEET_FAILOVER, FLEET_OUTAGE, FLEET_STARVED: no holder's lease runs out at the client.
- *   - FLEET_RESTART: the holders need few handshakes to return.
+ *   - FLEET_RESTART: the holders need few handshakes and questions to return.
  *   - FLEET_DROPPED: the holders' network drops all packets for a while, and later all replicas
- *     stall. No lease runs out, and only the holders whose connections have died need a handshake.
+ *     stall. No lease runs out, the holders ask few questions, and those whose connections have
+ *     survived rarely need a handshake.
  *   - FLEET_LATE: the cell is down for longer than a lease. Half of the holders run in groups that
  *     share their search, and a group asks about as often as one holder with a call. The others
  *     do not ask faster when their leases run out.
