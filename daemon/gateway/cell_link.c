@@ -167,8 +167,9 @@ static void names_step(struct cell_link *l)
 	const char *servers[SESSION_SERVERS_MAX];
 	const uint32_t count = session_needed_servers(l->session, servers);
 
-	name_refresh_step(&l->names, clock_now_ns(), session_return_within_ns(l->session), servers,
-			  count);
+	/* Gateways keep the short interval in a large cell too: they are few, stand for many
+	 * holders, and have no standby connections that would reveal a new address. */
+	name_refresh_step(&l->names, clock_now_ns(), 0, servers, count);
 }
 
 /* ---- sessions ------------------------------------------------------------------------------- */

@@ -398,46 +398,68 @@ def refusal_beside_silence(command: list[str]) -> None:
 # ---- background lookups cost nothing -------------------------------------------------------------
 
 @contextlib.contextmanager
-def in_large_cell(command: list[str]) -> Iterator[NamedScene]:
-    """Gives a scene in which a holder has done its first lookups, and one follower has no address.
-    With the C client, a gateway runs beside the holder."""
-    with NamedScene().playing() as s, contextlib.ExitStack() as stack:
-        master, missing = name_of(s.master()), name_of(s.followers()[0])
-        del s.names.dns[missing]
+def in_large_cell(command: list[str]) -> Iterator[tuple[NamedScene, int]]:
+    """Gives a scene with a holder, and a follower whose name DNS has just denied."""
+    with NamedScene().playing() as s:
+        missing = s.followers()[0]
+        del s.names.dns[name_of(missing)]
         s.add_sessions(CROWD)
-        if CLIENT is CLIENTS["c"]:
-            stack.enter_context(HttpGateway(s.cell, "--servers", f"{master}:{PORT}"))
-            cells.wait_for("the gateway's lookups", lambda: missing in s.names.asked_at)
-        d = s.start(command, [master])
+        d = s.start(command, [name_of(s.master())])
         d.lock("a")
-        time.sleep(FIRST_LOOKUP_S)  # A search may have looked the names up before that.
-        wait_past_first_lookups(s)
-        s.forget_questions()
-        yield s
+        cells.wait_for("a denial", lambda: (name_of(missing), None) in s.names.answered_at)
+        yield s, missing
         assert d.holds("a")
-
-
-def assert_not_asked(s: NamedScene, seconds: float) -> None:
-    """The other follower is exempt, because a standby connection begins with a lookup."""
-    time.sleep(seconds)
-    asked = s.names.asked_at.keys() - {name_of(s.followers()[1])}
-    assert not asked, f"DNS was asked again for {sorted(asked)}"
 
 
 @case
 def large_cell(command: list[str]) -> None:
-    """in a large cell, neither retries nor standby connections ask for a name without an address"""
-    with in_large_cell(command) as s:
-        assert_not_asked(s, STANDBY_PERIOD_S + 1)
+    """in a large cell, only retries with a backoff ask for a name without an address"""
+    with in_large_cell(command) as (s, missing):
+        # The backoff reaches 8 s after 7 s. Dials for a standby connection would leave no such gap.
+        def has_paused() -> bool:
+            denied_at = s.names.answered_at[name_of(missing), None]
+            return time.monotonic() - denied_at > STANDBY_PERIOD_S + 1
+        cells.wait_for("a pause in the lookups of the name", has_paused, REFRESH_S)
+
+
+@case
+def large_cell_late_name(command: list[str]) -> None:
+    """in a large cell, a name that appears a few seconds late gets its standby connection"""
+    with in_large_cell(command) as (s, late):
+        time.sleep(2 * FIRST_LOOKUP_S)  # The first background lookup must miss the name too.
+        s.relays[late].accepted = 0
+        s.names.dns[name_of(late)] = s.address_of(late)
+        cells.wait_for("a standby connection", lambda: s.relays[late].accepted, REFRESH_S / 2)
 
 
 @nightly_case
 def large_cell_interval(command: list[str]) -> None:
     """a large cell has a longer interval, and the lookups resume after it"""
-    with in_large_cell(command) as s:
-        assert_not_asked(s, REFRESH_S)
+    with NamedScene().playing() as s:
+        master = name_of(s.master())
+        s.add_sessions(CROWD)
+        d, _ = hold(s, command, [master])
+        wait_past_first_lookups(s)
+        s.forget_questions()
+        time.sleep(REFRESH_S)
+        # The followers are exempt, because a standby connection begins with a lookup.
+        assert master not in s.names.asked_at, f"DNS was asked again for {master}"
         cells.wait_for("a lookup of every member",
                        lambda: set(MEMBERS) <= s.names.asked_at.keys(), 4 * REFRESH_S)
+        assert d.holds("a")
+
+
+if CLIENT is CLIENTS["c"]:
+    @nightly_case
+    def large_cell_gateway(_: list[str]) -> None:
+        """a gateway keeps the short interval in a large cell"""
+        with NamedScene().playing() as s:
+            s.add_sessions(CROWD)
+            with HttpGateway(s.cell, "--servers", f"{name_of(s.master())}:{PORT}"):
+                s.wait_resolved(REFRESH_S / 2)
+                time.sleep(2 * FIRST_LOOKUP_S)  # A search may have preceded the first refresh.
+                s.forget_questions()
+                s.wait_resolved(REFRESH_S + 5)
 
 
 @case

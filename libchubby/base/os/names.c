@@ -507,28 +507,29 @@ struct lookup *lookup_patient_begin(const struct address *a, void (*done)(void *
 	return host_start(l, a, done, context);
 }
 
-static int64_t refresh_due_ns(const struct host *h, int64_t least_pause_ns)
+static int64_t refresh_due_ns(const struct host *h, int64_t interval_ns)
 {
-	const int64_t pause_ns = h->found.count > 0 ? REFRESH_NS : h->retry_ns;
-
-	return h->refreshed_ns + time_later(pause_ns, least_pause_ns);
+	return h->refreshed_ns +
+	       (h->found.count > 0 ? interval_ns : time_earlier(h->retry_ns, interval_ns));
 }
 
 int64_t names_refresh(const struct address *a, int64_t now_ns, int64_t least_pause_ns)
 {
+	const int64_t interval_ns = time_later(REFRESH_NS, least_pause_ns);
 	bool begins = false;
 	struct host *h;
 	int64_t due_ns;
 
 	pthread_mutex_lock(&memory_mutex);
 	h = host_find_or_add(a);
-	if (h->retry_ns == 0 || now_ns >= refresh_due_ns(h, least_pause_ns)) {
+	if (h->retry_ns == 0 || now_ns >= refresh_due_ns(h, interval_ns)) {
 		h->refreshed_ns = now_ns;
-		h->retry_ns = time_earlier(time_later(2 * h->retry_ns, RETRY_FIRST_NS), REFRESH_NS);
+		h->retry_ns = time_earlier(time_later(2 * h->retry_ns, RETRY_FIRST_NS),
+					   interval_ns);
 		begins = !is_running(a, false);
 	}
 	/* The caller's least pause may have become shorter by then. */
-	due_ns = time_earlier(refresh_due_ns(h, least_pause_ns), now_ns + REFRESH_NS);
+	due_ns = time_earlier(refresh_due_ns(h, interval_ns), now_ns + REFRESH_NS);
 	pthread_mutex_unlock(&memory_mutex);
 	if (begins)
 		lookup_end(lookup_patient_begin(a, NULL, NULL));

@@ -72,8 +72,9 @@ bool names_remembered(const struct address *a, struct names_found *ret_found);
 void names_owner_set(const struct address *a, uint64_t owner);
 uint64_t names_owner(const struct address *a);
 /* Keeps the remembered addresses of a host name fresh: begins a lookup in the background if one is
- * due. Returns when to call this again. All callers in the process share one schedule, but this
- * call repeats a lookup only after `least_pause_ns`. */
+ * due. Returns when to call this again. All callers in the process share one schedule, but for this
+ * call the interval is at least `least_pause_ns`. A name without an address is retried sooner, with
+ * a backoff that doubles up to the interval. */
 int64_t names_refresh(const struct address *a, int64_t now_ns, int64_t least_pause_ns);
 
 /* Call these around a fork(): before it, and after it in the parent. */

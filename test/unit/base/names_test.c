@@ -147,20 +147,45 @@ static void refreshes_share_one_schedule_and_one_lookup(void **state)
 	reply_send(next_question(), NULL);
 }
 
-static void a_least_pause_postpones_refreshes(void **state)
+/* Follows the schedule for one pause. The caller returns every 30 s, in case its cell has shrunk. */
+static void assert_pause(const struct address *a, int64_t *now_ns, int64_t least_ns, int pause_s)
+{
+	const int64_t end_ns = *now_ns + pause_s * NS_PER_S;
+
+	while (*now_ns < end_ns) {
+		const int64_t due_ns = time_earlier(*now_ns + 30 * NS_PER_S, end_ns);
+
+		assert_int_equal(names_refresh(a, *now_ns, least_ns), due_ns);
+		*now_ns = due_ns;
+	}
+}
+
+static void a_least_pause_caps_retries_and_postpones_refreshes(void **state)
 {
 	const struct address a = address_of("scripted.rare:7401");
-	const int64_t least_ns = 1000 * NS_PER_S;
-	int64_t now_ns = names_refresh(&a, 0, least_ns);
-	struct scripted_reply *hanging = next_question();
+	const int64_t least_ns = 100 * NS_PER_S;
+	struct scripted_reply *hanging;
+	int64_t now_ns = 0;
+	struct lookup *l;
+	sem_t told;
 
-	/* The caller returns at the usual interval, in case its cell has shrunk. */
-	for (int64_t due_ns = 30 * NS_PER_S; due_ns < least_ns; due_ns += 30 * NS_PER_S) {
-		assert_int_equal(now_ns, due_ns);
-		now_ns = names_refresh(&a, now_ns, least_ns);
-	}
-	assert_int_equal(now_ns, least_ns);
-	assert_int_equal(names_refresh(&a, now_ns, 0), now_ns + 2 * NS_PER_S);
+	assert_pause(&a, &now_ns, least_ns, 1);
+	hanging = next_question();
+	for (int pause_s = 2; pause_s < 100; pause_s *= 2)
+		assert_pause(&a, &now_ns, least_ns, pause_s);
+	/* A backoff that went on doubling would overflow within these rounds. */
+	for (int i = 0; i < 64; i++)
+		assert_pause(&a, &now_ns, least_ns, 100);
+	assert_pause(&a, &now_ns, 0, 30);
+	/* With an address, the name has the whole interval at once. */
+	sem_init(&told, 0, 0);
+	l = lookup_patient_begin(&a, tell, &told);
+	reply_send(next_question(), "192.0.2.1");
+	wait_for(&told);
+	lookup_end(l);
+	sem_destroy(&told);
+	now_ns += 970 * NS_PER_S;
+	assert_pause(&a, &now_ns, 1000 * NS_PER_S, 1000);
 	reply_send(hanging, "192.0.2.1");
 }
 
@@ -283,7 +308,7 @@ int main(void)
 		cmocka_unit_test(a_late_answer_does_not_replace_a_newer_one),
 		cmocka_unit_test(refreshes_share_one_schedule_and_one_lookup),
 		cmocka_unit_test(remembered_addresses_outlast_a_lack_of_threads),
-		cmocka_unit_test(a_least_pause_postpones_refreshes),
+		cmocka_unit_test(a_least_pause_caps_retries_and_postpones_refreshes),
 		cmocka_unit_test(who_ends_early_is_not_told),
 	};
 
