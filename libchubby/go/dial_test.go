@@ -149,19 +149,16 @@ func TestLargeCellsRefreshRarely(t *testing.T) {
 	const returnWithin = 4900 * time.Millisecond // of 5,000 sessions
 	dns, pauses := newDNS(t), map[time.Duration]bool{}
 	dns.set("known.test", "127.0.0.1")
-	for range 10 {
-		for host, usual := range map[string]time.Duration{
-			"known.test": resolveInterval, "unknown.test": resolveAfter} {
-			table := new(nameTable)
-			table.resolve(host)
-			pause := table.refresh(host, returnWithin)
-			if pause < 12*time.Minute || pause > 25*time.Minute {
-				t.Fatal(host, "is looked up again after", pause)
-			}
-			pauses[pause.Truncate(time.Minute)] = true
-			if pause = table.refresh(host, 0); pause > usual {
-				t.Fatal("in a small cell,", host, "is looked up again after", pause)
-			}
+	for range 20 {
+		table := new(nameTable)
+		table.resolve("known.test")
+		pause := table.refresh("known.test", returnWithin)
+		if pause < 12*time.Minute || pause > 25*time.Minute {
+			t.Fatal("the name is looked up again after", pause)
+		}
+		pauses[pause.Truncate(time.Minute)] = true
+		if pause = table.refresh("known.test", 0); pause > resolveInterval {
+			t.Fatal("in a small cell, the name is looked up again after", pause)
 		}
 	}
 	if len(pauses) < 3 {
@@ -169,19 +166,38 @@ func TestLargeCellsRefreshRarely(t *testing.T) {
 	}
 }
 
+func TestRetriesBackOffToTheInterval(t *testing.T) {
+	newDNS(t)
+	for returnWithin, interval := range map[time.Duration]time.Duration{
+		0: resolveInterval, 4 * time.Second: 10 * time.Minute} {
+		table, want := &nameTable{factor: pauseFactor}, time.Second
+		for range 70 { // A backoff that went on doubling would overflow.
+			table.resolve("a.test") // Dials do not count as retries.
+			table.resolve("a.test")
+			// An end in the future shows the pause without a race against the clock.
+			e := table.entries["a.test"]
+			e.endedAt = time.Now().Add(time.Hour)
+			pause := table.refresh("a.test", returnWithin) - time.Until(e.endedAt)
+			if pause < want || pause >= want+want/2 {
+				t.Fatal("a pause of", pause, "instead of", want)
+			}
+			e.endedAt = time.Now().Add(-want)
+			table.refresh("a.test", returnWithin)
+			want = min(2*want, interval)
+		}
+		table.resolve("a.test")
+	}
+}
+
 func TestOnlyAddressesReplaceAnEntry(t *testing.T) {
 	dns, table := newDNS(t), new(nameTable)
-	for _, seconds := range []time.Duration{1, 2, 4, 8, 16, 30, 30} {
-		if table.resolve("a.test"); table.entries["a.test"].backoff != seconds*time.Second {
-			t.Fatalf("a backoff of %v instead of %d s", table.entries["a.test"].backoff, seconds)
-		}
-	}
 	expect := func(want ...string) {
 		t.Helper()
 		if got := table.resolve("a.test"); !slices.Equal(got, want) {
 			t.Fatal(got, "instead of", want)
 		}
 	}
+	expect()
 	dns.set("a.test", "127.0.0.1", "127.0.0.2")
 	expect("127.0.0.1", "127.0.0.2")
 	dns.records.Delete("a.test")

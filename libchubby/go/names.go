@@ -47,7 +47,7 @@ type nameEntry struct {
 	answeredAt time.Time // zero if the latest lookup has failed
 	pending    *lookup
 	endedAt    time.Time     // of the latest lookup; zero if the next one is due at once
-	backoff    time.Duration // from then to the next background lookup in a small cell
+	backoff    time.Duration // from then to a retry, while there is no address; 0 at first
 	lastUse    uint64
 	cellID     []byte // only in the entry of a server, whose key includes the port
 }
@@ -130,8 +130,16 @@ func (t *nameTable) refresh(host string, returnWithin time.Duration) time.Durati
 		t.factor = pauseFactor + rand.N[time.Duration](pauseFactor)
 	}
 	e := t.entry(host)
-	dueAt := e.endedAt.Add(max(e.backoff, t.factor*returnWithin))
+	pause := max(resolveInterval, t.factor*returnWithin)
+	if e.ips == nil {
+		pause = min(pause, max(e.backoff, resolveAfter))
+	}
+	dueAt := e.endedAt.Add(pause)
 	if e.pending == nil && !time.Now().Before(dueAt) {
+		// Only retries double the backoff. A burst of dials would raise it to minutes at once.
+		if !e.endedAt.IsZero() {
+			e.backoff = 2 * pause
+		}
 		t.start(host, e)
 	}
 	if e.pending != nil {
@@ -169,9 +177,7 @@ func (e *nameEntry) finish(ips []string) {
 	now := time.Now()
 	e.pending, e.answeredAt, e.endedAt = nil, time.Time{}, now
 	if len(ips) > 0 {
-		e.ips, e.answeredAt, e.backoff = ips, now, resolveInterval
-	} else {
-		e.backoff = min(max(2*e.backoff, resolveAfter), resolveInterval)
+		e.ips, e.answeredAt = ips, now
 	}
 }
 

@@ -77,8 +77,8 @@ final class HostTable {
         private boolean hasFailed;
         private long beganMs = NEVER;
         private long endedMs = NEVER;
-        /** From the end of the last lookup to the next one in the background, in a small cell. */
-        private long intervalMs;
+        /** From the end of the last lookup to a retry, while the name has no address. */
+        private long backoffMs = RESOLVE_AFTER_MS;
 
         private Entry(Supplier<List<InetAddress>> resolver) {
             this.resolver = resolver;
@@ -110,10 +110,21 @@ final class HostTable {
 
         /** Starts a background lookup if one is due, and returns the time until the next call. */
         synchronized long refresh(long returnWithinMs) {
-            long pauseMs =
-                    Math.max(intervalMs, factor * returnWithinMs * (hasFailed ? FAILURE_COST : 1));
-            startAfter(pauseMs);
-            return isResolving ? RESOLVE_AFTER_MS : endedMs + pauseMs - Deadline.nowMs();
+            return refresh(returnWithinMs, Deadline.nowMs());
+        }
+
+        synchronized long refresh(long returnWithinMs, long nowMs) {
+            long intervalMs = Math.max(RESOLVE_INTERVAL_MS,
+                    factor * returnWithinMs * (hasFailed ? FAILURE_COST : 1));
+            long pauseMs = addresses.isEmpty() ? Math.min(backoffMs, intervalMs) : intervalMs;
+            if (!isResolving && nowMs >= endedMs + pauseMs) {
+                // Only retries double the backoff. A burst of dials would raise it to minutes.
+                if (endedMs != NEVER) {
+                    backoffMs = 2 * pauseMs;
+                }
+                startAfter(0);
+            }
+            return isResolving ? RESOLVE_AFTER_MS : endedMs + pauseMs - nowMs;
         }
 
         private void startAfter(long pauseMs) {
@@ -150,8 +161,6 @@ final class HostTable {
             endedMs = Deadline.nowMs();
             hasFailed = found.isEmpty();
             addresses = hasFailed ? addresses : found;
-            intervalMs = !addresses.isEmpty() ? RESOLVE_INTERVAL_MS
-                    : Math.min(Math.max(2 * intervalMs, RESOLVE_AFTER_MS), RESOLVE_INTERVAL_MS);
             Set<Runnable> waiting = listeners;
             listeners = Set.of();
             return waiting;

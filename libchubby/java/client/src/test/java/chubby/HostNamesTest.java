@@ -129,8 +129,36 @@ class HostNamesTest {
             assertTrue(table.entry("known" + i).refresh(0) <= HostTable.RESOLVE_INTERVAL_MS);
         }
         assertTrue(Arrays.stream(minutes).distinct().count() >= 3, "the lookups stay in step");
-        resolve("unknown", List.of());
-        assertTrue(table.entry("unknown").refresh(returnWithinMs) >= 36 * 60_000);
+    }
+
+    @Test
+    void retriesBackOffToTheInterval() {
+        assertEquals(30, Math.round(lastBackoffMs("small", 0) / 1000.0));
+        long minutes = lastBackoffMs("large", 4900) / 60_000;
+        assertTrue(minutes >= 36 && minutes < 75, minutes + " minutes");
+    }
+
+    /** Checks that the pauses of a name without an address double, and returns their limit. */
+    private long lastBackoffMs(String host, long returnWithinMs) {
+        HostTable.Entry entry = table.entry(host);
+        long[] leastMs = new long[70]; // A backoff that went on doubling would overflow.
+        long[] mostMs = new long[leastMs.length];
+        for (int i = 0; i < leastMs.length; i++) {
+            resolve(host, List.of()); // Dials do not count as retries.
+            long beforeMs = Deadline.nowMs();
+            resolve(host, List.of());
+            long dueMs = entry.refresh(returnWithinMs, 0);
+            leastMs[i] = dueMs - Deadline.nowMs();
+            mostMs[i] = dueMs - beforeMs;
+            entry.refresh(returnWithinMs, dueMs);
+        }
+        long limitMs = Arrays.stream(leastMs).max().orElseThrow();
+        for (int i = 0; i < leastMs.length; i++) {
+            long wantedMs = Math.min(1000L << Math.min(i, 20), limitMs);
+            assertTrue(leastMs[i] <= wantedMs && wantedMs <= mostMs[i],
+                    "a pause of " + leastMs[i] + " ms instead of " + wantedMs);
+        }
+        return limitMs;
     }
 
     @Test
