@@ -147,7 +147,7 @@ static void refreshes_share_one_schedule_and_one_lookup(void **state)
 	reply_send(next_question(), NULL);
 }
 
-/* Follows the schedule for one pause. The caller returns every 30 s, in case its cell has shrunk. */
+/* Follows the schedule for one pause. The caller returns every 30 s, as its cell may shrink. */
 static void assert_pause(const struct address *a, int64_t *now_ns, int64_t least_ns, int pause_s)
 {
 	const int64_t end_ns = *now_ns + pause_s * NS_PER_S;
