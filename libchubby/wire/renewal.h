@@ -22,8 +22,8 @@
 #define MASTER_RETURN_MAX_NS (60 * NS_PER_S)
 
 /* Returns the time from one renewal to the next. A holder, which includes waiters and the owners of
- * ephemeral nodes, renews after a sixth of its lease. It thus survives an outage of three quarters
- * of the lease, with time left to reconnect. */
+ * ephemeral nodes, renews after a sixth of its lease. At least three quarters of the lease are
+ * thus left for an outage and the reconnection. */
 static inline int64_t renewal_interval_ns(int64_t lease_ns, bool is_holder)
 {
 	const int64_t relaxed_ns = lease_ns - lease_ns / 1000 * 417;

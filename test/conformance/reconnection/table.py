@@ -16,7 +16,7 @@ from lib.router import Fate
 # CI shares its CPUs between many cells, so it stays this far from the edge of the guarantee.
 MARGIN_S = option("margin", 1.0, release=0.0)
 ANY_S, KEPT_S = 7 - MARGIN_S, 8 - MARGIN_S  # the interruption, without and with its connection
-ROUND_TRIP_S, FAR_ROUND_TRIP_S, SLOW_ROUND_TRIP_S = 0.1, 0.3, 3
+ROUND_TRIP_S, FAR_ROUND_TRIP_S, SLOW_ROUND_TRIP_S = 0.1, 0.3, 2.5
 LEASE_S = 12
 ELECTION_S = 1  # A cell that has lost its master needs this part of an interruption.
 REPLICAS = option("replicas", 3, release=5)

@@ -251,7 +251,7 @@ final class Session extends Recoverable {
         return isSafe;
     }
 
-    /** A holder survives an outage of three quarters of its lease. Short leases are exempt. */
+    /** Three quarters of the lease are always left for an outage. Short leases are exempt. */
     private static long renewalIntervalMs(long leaseMs) {
         return Math.min(leaseMs / 4, Math.max(leaseMs / 6, RENEWAL_MIN_MS));
     }
