@@ -9,6 +9,8 @@
 #define PROGRESS_NS (400 * NS_PER_MS)
 /* This much of the lease is enough for a new connection with a round trip of 0.3 seconds. */
 #define LAST_RESORT_NS (3500 * NS_PER_MS)
+/* A connection that is silent for longer is not merely slow, however much of the lease is left. */
+#define SLOW_MOST_NS (10 * NS_PER_S)
 
 void race_doubt(struct race *r)
 {
@@ -41,11 +43,13 @@ bool race_handshake_is_overdue(const struct race_facts *c, int64_t now_ns)
 
 /* The server's kernel has acknowledged all requests, so the server is slow, and a new connection
  * would only add to its work. A proxy that has lost the server acknowledges too, so the connection
- * is still raced before the lease ends. The session may not ask again within its least pause. */
+ * is still raced in the end. The session may not ask again within its least pause. */
 static bool is_only_slow(const struct race_facts *c, const struct reconnect_pace *pace,
 			 int64_t now_ns)
 {
 	return pace->is_large_cell && !pace->may_use_balancer && !c->has_unacknowledged &&
+	       (c->sent_ns <= c->heard_ns ||
+		now_ns - c->sent_ns < SLOW_MOST_NS + pace->least_pause_ns) &&
 	       pace->lease_end_ns - now_ns > LAST_RESORT_NS + pace->least_pause_ns;
 }
 
