@@ -229,6 +229,7 @@ void cell_link_carry_out(struct cell_link *l, const struct session_action *a)
 	struct reconnect_pace pace = session_pace(l->session);
 
 	/* A gateway stands for many clients, so its handshakes do not yield to a fleet. */
+	pace.keeps_handshake = pace.keeps_handshake && !pace.is_large_cell;
 	pace.is_large_cell = false;
 	transport_user_pace(l->user, pace);
 	switch (a->kind) {

@@ -24,7 +24,7 @@
 /* Leaves several attempts at each replica within the grace period. It is less than the time after
  * which the transport closes an idle connection, so asking again costs no handshake. */
 #define RETRY_MOST_NS (8 * NS_PER_S)
-/* With this many unanswered handshakes, the replicas are slow rather than frozen. */
+/* A cell counts as slow at this number of unanswered handshakes. */
 #define SLOW_HANDSHAKES 3u
 #define DIAL_NEXT_SLOWLY_NS (2 * NS_PER_S)
 
@@ -36,7 +36,7 @@ bool crowd_is_there(const struct session *s)
 /* A connected replica names a master only while it hears from it, so that master is not frozen. */
 static bool is_queued_at_master(const struct session *s)
 {
-	for (uint32_t i = 0; i < s->server_count; i++) {
+	for (uint32_t i = 0; crowd_is_there(s) && i < s->server_count; i++) {
 		const struct server *v = &s->servers[i];
 
 		if (v->referral != NULL && server_contact(s, v) == CONTACT_ESTABLISHED &&
@@ -60,8 +60,10 @@ struct reconnect_pace session_pace(const struct session *s)
 		.least_pause_ns = crowd_least_pause_ns(s),
 		.is_large_cell = crowd_is_there(s),
 		.may_use_balancer = may_use_balancer,
-		.keeps_handshake = crowd_is_there(s) ? !may_use_balancer
-						     : newcomer_keeps_handshake(s),
+		/* While the lease lasts, replacing a dead handshake matters more. */
+		.keeps_handshake = crowd_is_there(s)
+					   ? !may_use_balancer && s->now_ns >= s->lease_end_ns
+					   : newcomer_keeps_handshake(s),
 	};
 }
 
@@ -123,11 +125,9 @@ int64_t crowd_dial_at_ns(const struct session *s)
 	const bool is_attaching = s->link_state == LINK_ATTACHING &&
 				  server_contact(s, &s->servers[s->link_server]) ==
 					  CONTACT_HANDSHAKE;
-	const bool can_wait = crowd_is_calm(s);
+	const bool can_wait = crowd_is_there(s) && crowd_is_calm(s);
 	uint32_t reached = 0, handshakes = 0;
 
-	if (!crowd_is_there(s))
-		return 0;
 	for (uint32_t i = 0; i < s->server_count; i++) {
 		const enum contact contact = server_contact(s, &s->servers[i]);
 
@@ -137,7 +137,9 @@ int64_t crowd_dial_at_ns(const struct session *s)
 	}
 	if (is_queued_at_master(s) && !server_may_be_balancer(s, &s->servers[0]))
 		return TIME_NEVER;
-	if (s->dialled_ns == 0 || reached == 0)
+	if (s->dialled_ns == 0 || reached == 0 ||
+	    (!crowd_is_there(s) && handshakes < SLOW_HANDSHAKES &&
+	     !(is_attaching && reached > handshakes)))
 		return 0;
 	if (reached >= 2 && reached >= servers_member_count(s) / 2 &&
 	    (handshakes >= SLOW_HANDSHAKES || is_attaching))

@@ -156,6 +156,7 @@ void find_tick(struct session *s)
 			continue;
 		crowd_note_use(s, v);
 		v->question = ++s->last_id;
+		v->asked_ns = s->now_ns;
 		v->ask_at_ns = TIME_NEVER;
 		a = action_add(s, SESSION_ASK);
 		a->server = i;
@@ -262,13 +263,15 @@ static void question_end(struct session *s, struct server *v, bool answered, enu
 
 /* The connection of a question that has timed out may have recovered, or may have been replaced. In
  * a large cell, it may also still wait for its handshake. A pending question then learns of the
- * master as soon as that is over, before further replicas have done theirs. */
+ * master as soon as that is over, before further replicas have done theirs. A question that failed
+ * at once used another connection, and would fail again. */
 static bool is_worth_asking_at_once(const struct session *s, const struct server *v)
 {
 	const enum contact contact = server_contact(s, v);
 
 	return contact == CONTACT_ESTABLISHED ||
-	       (contact == CONTACT_HANDSHAKE && crowd_is_there(s));
+	       (contact == CONTACT_HANDSHAKE && crowd_is_there(s) &&
+		s->now_ns - v->asked_ns >= AGAIN_NS);
 }
 
 void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool answered,

@@ -146,6 +146,7 @@ struct server {
 	/* The server with the address that the cell gives for the replica which answered here. */
 	uint32_t replica;
 	uint64_t question; /* under way; 0: none */
+	int64_t asked_ns;  /* when the latest question was sent */
 	int64_t ask_at_ns;
 	int64_t avoid_until_ns; /* as a master: a link to it was lost or refused a moment ago */
 	int64_t named_ns;       /* when it last answered, or a server named it */

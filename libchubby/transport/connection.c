@@ -270,7 +270,7 @@ struct connection *connection_to(struct transport_user *u, const char *address, 
 		doubted = doubted != NULL ? doubted : c; /* the first one has waited longest */
 		greetings++;
 	}
-	return greetings >= (u->pace.keeps_handshake ? 1 : GREETINGS_MAX)
+	return greetings >= (u->pace.is_large_cell || u->pace.keeps_handshake ? 1 : GREETINGS_MAX)
 		       ? doubted
 		       : connection_new(u, address, place);
 }

@@ -173,9 +173,19 @@ static void a_question_waits_for_its_handshake(void **state)
 	(void)until_asked(&c);
 	asked = *find(&c, SESSION_ASK);
 	session_observe(c.s, all_in_handshake, NULL);
+	at(&c, 300 * MS);
 	answer_unavailable(&c, asked.question);
 	assert_int_equal(count_of(&c, SESSION_ASK), 1);
 	assert_int_equal(find(&c, SESSION_ASK)->server, asked.server);
+
+	/* A question that fails at once is not repeated in a loop. */
+	answer_unavailable(&c, find(&c, SESSION_ASK)->question);
+	assert_true(c.s->servers[asked.server].ask_at_ns > c.now);
+	assert_int_equal(c.s->servers[asked.server].question, 0);
+
+	/* A handshake that a proxy never answers must not cost a long lease. */
+	assert_false(session_pace(c.s).keeps_handshake);
+	at(&c, LEASE);
 	assert_true(session_pace(c.s).keeps_handshake);
 	end(&c);
 }
