@@ -11,6 +11,7 @@ int main(int argc, char **argv)
 {
 	struct chubby_options options = chubby_options_default();
 	struct chubby_error error;
+	struct chubby_handle *handle;
 	struct chubby *cell;
 
 	if (argc != 2)
@@ -18,7 +19,10 @@ int main(int argc, char **argv)
 	chubby_share_connections(true);
 	options.lease_ms = 60000;
 	for (long left = strtol(argv[1], NULL, 10); left > 0; left--) {
-		if (chubby_connect(&options, &cell, &error) != CHUBBY_OK) {
+		/* A session without a handle ends when it is idle. */
+		if (chubby_connect(&options, &cell, &error) != CHUBBY_OK ||
+		    chubby_open(cell, "/ls/local", 0, NULL, 0, &handle, NULL, &error) !=
+			    CHUBBY_OK) {
 			fprintf(stderr, "crowd: %s\n", error.message);
 			_exit(1);
 		}

@@ -73,8 +73,8 @@ def print_table(results):
     print(f"{'':38}", *(f"{client}, {size}".ljust(29) for client, size in columns))
     for name in dict.fromkeys(r["row"] for r in results):
         print(f"{name:38}", *(" ".join(
-            f"{r['lapses']}/{r['holders']} ({r['handshakes']:.1f}, {r['dials']:.0f})" for r in results
-            if (r["row"], r["client"], r["size"]) == (name, *column)).ljust(29)
+            f"{r['lapses']}/{r['holders']} ({r['handshakes']:.1f}, {r['dials']:.0f})"
+            for r in results if (r["row"], r["client"], r["size"]) == (name, *column)).ljust(29)
             for column in columns))
 
 
@@ -126,7 +126,7 @@ def measure(client, size, this_round, rows, libraries, room, waves, network):
                         ETCD_RENEWAL_S if client == "etcd" else stage.RENEWAL_S)
         if size == "large":
             s.wait_for_standbys()
-        waves.play()
+        waves.play(this_round.is_heavy)
         figures = s.play(this_round.event, this_round.seconds,
                          APART_S if this_round.event is table.nothing else 0)
         print(f"the router was up to {s.router.late_s:.2f} s late")

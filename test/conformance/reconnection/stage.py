@@ -41,22 +41,26 @@ class Waves:
     holders would otherwise take the CPU time that another case's leases depend on."""
 
     def __init__(self, directory):
-        self.preparing, self.playing = (os.open(f"{directory}/{name}", os.O_CREAT | os.O_RDWR)
-                                        for name in ("preparing", "playing"))
+        self.preparing, self.playing, self.heavy = (
+            os.open(f"{directory}/{name}", os.O_CREAT | os.O_RDWR)
+            for name in ("preparing", "playing", "heavy"))
 
     def close(self):
         os.close(self.preparing)
         os.close(self.playing)
+        os.close(self.heavy)
 
     def prepare(self):
         fcntl.flock(self.playing, fcntl.LOCK_EX)
         fcntl.flock(self.preparing, fcntl.LOCK_SH)
         fcntl.flock(self.playing, fcntl.LOCK_UN)
 
-    def play(self):
+    def play(self, is_heavy):
         fcntl.flock(self.playing, fcntl.LOCK_SH)
         fcntl.flock(self.preparing, fcntl.LOCK_EX)
         fcntl.flock(self.preparing, fcntl.LOCK_UN)
+        if is_heavy:
+            fcntl.flock(self.heavy, fcntl.LOCK_EX)
 
 
 class Group:

@@ -57,6 +57,7 @@ class Round(NamedTuple):
     seconds: float = LEASE_S + 2
     # Unless it is 0, so many holders load the cell, and each library gets a cell of its own.
     load: int = 0
+    is_heavy: bool = False  # Two such rounds at once would overload the machine.
 
 
 # ---- faults of a machine ----
@@ -196,7 +197,7 @@ TABLE = [
           pause_cell(KEPT_S - ELECTION_S)),
     Round("dropped_all", direct(Cost(3 * REPLICAS, REPLICAS + 2)),
           lambda s: s.firewall.apply_for(KEPT_S - ELECTION_S, "-j DROP")),
-    Round("restarted_cell", [*direct(RECONNECTS), *balanced()], restart_cell),
+    Round("restarted_cell", [*direct(RECONNECTS), *balanced()], restart_cell, is_heavy=True),
     Round("stall", seconds=6, event=pause_cell(0.8, forget_soon),
           rows=[Row("forgotten_short_lease", is_promised=False, lease_s=3, **NEAR)]),
     # The guarantee excludes overload, but the clients survive these two.
