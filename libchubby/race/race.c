@@ -9,7 +9,8 @@
 #define PROGRESS_NS (400 * NS_PER_MS)
 /* This much of the lease is enough for a new connection with a round trip of 0.3 seconds. */
 #define LAST_RESORT_NS (3500 * NS_PER_MS)
-/* A connection that is silent for longer is not merely slow, however much of the lease is left. */
+/* A standby connection that is silent for longer is not merely slow. Its session may never run
+ * short of lease. A link is exempt, because the master holds its KeepAlives on purpose. */
 #define SLOW_MOST_NS (10 * NS_PER_S)
 
 void race_doubt(struct race *r)
@@ -48,7 +49,7 @@ static bool is_only_slow(const struct race_facts *c, const struct reconnect_pace
 			 int64_t now_ns)
 {
 	return pace->is_large_cell && !pace->may_use_balancer && !c->has_unacknowledged &&
-	       (c->sent_ns <= c->heard_ns ||
+	       (c->has_link || c->sent_ns <= c->heard_ns ||
 		now_ns - c->sent_ns < SLOW_MOST_NS + pace->least_pause_ns) &&
 	       pace->lease_end_ns - now_ns > LAST_RESORT_NS + pace->least_pause_ns;
 }

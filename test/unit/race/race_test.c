@@ -57,11 +57,13 @@ static void test_a_slow_master_is_raced_last(void **state)
 }
 
 /* The lease of a session with a broken standby connection never gets short. */
-static void test_a_long_silence_is_raced_despite_a_long_lease(void **state)
+static void test_a_silent_standby_is_raced_despite_a_long_lease(void **state)
 {
 	struct race_facts c = silent(large, false);
 
 	c.pace.lease_end_ns = NOW + 40 * NS_PER_S;
+	assert_false(is_raced(c, NULL, c.sent_ns + 30 * NS_PER_S));
+	c.has_link = false;
 	assert_false(is_raced(c, NULL, c.sent_ns + 9 * NS_PER_S));
 	assert_true(is_raced(c, NULL, c.sent_ns + 10 * NS_PER_S));
 }
@@ -145,7 +147,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_slow_master_is_raced_last),
-		cmocka_unit_test(test_a_long_silence_is_raced_despite_a_long_lease),
+		cmocka_unit_test(test_a_silent_standby_is_raced_despite_a_long_lease),
 		cmocka_unit_test(test_an_acknowledgement_after_an_outage_ends_the_race),
 		cmocka_unit_test(test_the_head_start_leaves_time_for_a_handshake),
 		cmocka_unit_test(test_standby_connections_take_turns),
