@@ -9,6 +9,8 @@
  */
 #include "session/search.h"
 
+/* Time for an election or a restart, in which clients should not ask. */
+#define ELECTION_NS (500 * NS_PER_MS)
 /* Time after which the session asks a second replica. It doubles for each further one. */
 #define ASK_NEXT_NS (500 * NS_PER_MS)
 #define ASK_NEXT_CALMLY_NS (1 * NS_PER_S)
@@ -189,7 +191,7 @@ static int64_t pause_most_ns(const struct session *s, bool was_live)
 
 void crowd_put_off(struct session *s, bool was_live)
 {
-	int64_t most_ns;
+	int64_t most_ns, least_ns;
 
 	s->return_at_ns = s->now_ns;
 	if (!crowd_is_there(s))
@@ -197,9 +199,11 @@ void crowd_put_off(struct session *s, bool was_live)
 	s->vain = was_live ? 0 : s->vain + 1;
 	most_ns = pause_most_ns(s, was_live);
 	s->rests_calmly = crowd_is_calm(s);
-	if (most_ns > 0)
-		s->return_at_ns = shared_search_align(s,
-						      s->now_ns + rng_between(&s->rng, 0, most_ns));
+	if (most_ns <= 0)
+		return;
+	least_ns = was_live ? time_earlier(ELECTION_NS, most_ns / 4) : 0;
+	s->return_at_ns = shared_search_align(s,
+					      s->now_ns + rng_between(&s->rng, least_ns, most_ns));
 }
 
 bool crowd_is_left(const struct session *s)

@@ -128,14 +128,19 @@ static bool question_postpone(struct session *s, struct server *v)
 	int64_t at_ns = server_contact(s, v) == CONTACT_NONE
 				? time_later(crowd_dial_at_ns(s), newcomer_dial_at_ns(s))
 				: 0;
+	int64_t check_ns = time_later(DIAL_CHECK_NS, crowd_poll_ns(s));
 
-	if (crowd_has_asked_enough(s))
+	if (crowd_has_asked_enough(s)) {
 		at_ns = TIME_NEVER;
+		check_ns = time_later(DIAL_CHECK_NS, crowd_least_pause_ns(s));
+	}
 	if (s->now_ns >= at_ns)
 		return false;
-	/* The postponed servers are dialled in a random order. */
-	v->ask_at_ns = time_earlier(at_ns, s->now_ns + DIAL_CHECK_NS) +
-		       rng_between(&s->rng, 0, ASK_NEXT_NS / 2);
+	/* The postponed servers are dialled in a random order, with the lost master last. */
+	v->ask_at_ns = time_earlier(at_ns, s->now_ns + check_ns) +
+		       (v == &s->servers[s->link_server]
+				? ASK_NEXT_NS
+				: rng_between(&s->rng, 0, ASK_NEXT_NS / 2));
 	return true;
 }
 
@@ -317,7 +322,7 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 		v->ask_at_ns = retry_ns(s, v, answered ? 0 : crowd_least_pause_ns(s));
 		if (v->timed_out && is_worth_asking_at_once(s, v))
 			v->ask_at_ns = now_ns;
-		else
+		else if (!answered || other || !crowd_is_there(s))
 			ask_another(s);
 		find_tick(s);
 		return;

@@ -47,7 +47,8 @@ static void spread(void **state)
 
 		(void)lose(&c, i, NS_PER_S);
 		waited = until_asked(&c);
-		assert_true(waited <= WITHIN);
+		/* Nobody asks while a new master is elected. */
+		assert_in_range(waited, 500 * MS, WITHIN);
 		quarters[waited * 4 / (WITHIN + 1)]++;
 		assert_int_equal(count_of(&c, SESSION_ASK), 1);
 		assert_int_equal(find(&c, SESSION_ASK)->request.find_master.lost.n, 3);
