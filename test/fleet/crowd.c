@@ -21,7 +21,7 @@ int main(int argc, char **argv)
 	for (long left = strtol(argv[1], NULL, 10); left > 0; left--) {
 		/* A session without a handle ends when it is idle. */
 		if (chubby_connect(&options, &cell, &error) != CHUBBY_OK ||
-		    chubby_open(cell, "/ls/local", 0, NULL, 0, &handle, NULL, &error) !=
+		    chubby_open(cell, "/ls/local", CHUBBY_READ, NULL, 0, &handle, NULL, &error) !=
 			    CHUBBY_OK) {
 			fprintf(stderr, "crowd: %s\n", error.message);
 			_exit(1);
