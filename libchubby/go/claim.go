@@ -25,13 +25,15 @@ type Claim struct {
 	path, id, sequencer string
 	token               int64
 	end                 time.Duration // by clock.Now
+	lease               time.Duration // of the client, for the default idle timeout
 	alreadyHeld         bool
 }
 
 // newClaim counts from the sending of the request, and allows both clocks to be wrong by 1 %.
-func newClaim(path, id string, sent time.Duration, reply *pb.ClaimReply) *Claim {
+func (s *session) newClaim(path, id string, sent time.Duration, reply *pb.ClaimReply) *Claim {
 	return &Claim{path: path, id: id, sequencer: string(reply.GetGrant().GetSequencer()),
 		token: int64(reply.GetGrant().GetFencingToken()),
+		lease: s.client.settings.Lease,
 		end:   sent + (millis(reply.GetHeldMs())+millis(reply.GetLeftMs()))/100*98}
 }
 
@@ -50,10 +52,18 @@ func (c *Claim) Sequencer() string { return c.sequencer }
 // FenceName returns the path with the real name of the cell. Give it to a fence with the token.
 func (c *Claim) FenceName() string { return fenceName(c.path, c.sequencer) }
 
-// Fence is [Lock.Fence] for a claim.
+// Fence is [Lock.Fence] for a claim. It sets no timeout, does not evict, and cannot be evicted.
 func (c *Claim) Fence(ctx context.Context, tx *sql.Tx, dialect Dialect) error {
-	return (&Lock{path: c.path, sequencer: c.sequencer, token: c.token}).Fence(ctx, tx, dialect)
+	return c.grant().Fence(ctx, tx, dialect)
 }
+
+// TakeFence is [Lock.TakeFence] for a claim. Commit before the claim is released or expires.
+func (c *Claim) TakeFence(ctx context.Context, tx *sql.Tx, dialect Dialect, opts ...TxOption) error {
+	return c.grant().takeFence(ctx, tx, dialect, c.lease, opts)
+}
+
+// grant returns a Lock that has no session, and is good only for passing a fence.
+func (c *Claim) grant() *Lock { return &Lock{path: c.path, sequencer: c.sequencer, token: c.token} }
 
 // Remaining returns a lower bound of the time until the claim expires, without asking the cell. It
 // does not reflect a later extension, release or revocation.
@@ -146,7 +156,7 @@ func (s *session) extend(ctx context.Context, path, id string, ttl time.Duration
 			Header: h, Stamp: stamp, Path: path, Id: id, LifeMs: ceilMs(ttl),
 			FencingToken: uint64(token)}}}
 	})
-	return newClaim(path, id, sent, a.GetExtend()), explainOldCell(err)
+	return s.newClaim(path, id, sent, a.GetExtend()), explainOldCell(err)
 }
 
 // Release ends a claim's hold or wait. It succeeds even if there is no such claim. The result tells

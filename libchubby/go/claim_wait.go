@@ -84,7 +84,7 @@ func (w *claimWait) await(ctx context.Context, s *session) (*Claim, error) {
 		case err != nil:
 			return nil, err
 		case reply.GetGrant() != nil:
-			claim := newClaim(w.path, w.id, w.sent, reply)
+			claim := s.newClaim(w.path, w.id, w.sent, reply)
 			claim.alreadyHeld = reply.AlreadyHeld && w.sendings == 1
 			return claim, nil
 		case w.try || !w.isNext && !w.end.IsZero() && !time.Now().Before(w.end):

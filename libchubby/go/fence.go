@@ -27,8 +27,9 @@ var fenceStatements = map[Dialect]string{
 // From then on the database refuses all older holders, and a newer one waits until the transaction
 // has ended. If it has seen a newer token, the error is [ErrStaleToken]. Roll back after any error.
 //
-// Fence sets no timeout, so a holder that is paused in its transaction blocks its successors.
-// Prefer [Lock.TransactContext].
+// Fence sets no timeout, does not evict a former holder, and cannot be evicted. So a holder that is
+// paused in its transaction blocks its successors. Prefer [Lock.TransactContext] or [Lock.TakeFence],
+// unless the lock is released before the commit.
 func (l *Lock) Fence(ctx context.Context, tx *sql.Tx, dialect Dialect) error {
 	statement, name := fenceStatements[dialect], l.FenceName()
 	if statement == "" {

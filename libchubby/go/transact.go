@@ -34,8 +34,8 @@ func Isolation(level sql.IsolationLevel) TxOption {
 // SQLite has no such timeout.
 func IdleTimeout(d time.Duration) TxOption { return func(o *txOptions) { o.idle = d } }
 
-func (l *Lock) txOptions(list []TxOption) (txOptions, error) {
-	o := txOptions{idle: l.session.client.settings.Lease}
+func (l *Lock) txOptions(lease time.Duration, list []TxOption) (txOptions, error) {
+	o := txOptions{idle: lease}
 	for _, option := range list {
 		option(&o)
 	}
@@ -97,7 +97,7 @@ const databaseGrace = time.Second
 
 func (l *Lock) transact(ctx context.Context, t transaction, opts []TxOption,
 	work func(context.Context) error) (err error) {
-	o, err := l.txOptions(opts)
+	o, err := l.txOptions(l.session.client.settings.Lease, opts)
 	if err != nil {
 		return err
 	}

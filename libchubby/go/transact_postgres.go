@@ -66,6 +66,49 @@ func fencePostgres[Tag any, Row PgxRow](ctx context.Context, l *Lock, o txOption
 	return fmt.Sprintf(postgresKill, pid, began), l.fenceError(err, sqlState(err) == "CHF01")
 }
 
+// joinPostgres applies all options to a transaction that has begun, and passes the fence.
+func joinPostgres[Tag any, Row PgxRow](ctx context.Context, l *Lock, o txOptions,
+	exec func(context.Context, string, ...any) (Tag, error),
+	query func(context.Context, string, ...any) Row) (err error) {
+	if o.isolation != sql.LevelDefault {
+		_, err = exec(ctx, "SET TRANSACTION ISOLATION LEVEL "+o.isolation.String())
+	}
+	if err == nil {
+		_, err = fencePostgres(ctx, l, o, exec, query)
+	}
+	return err
+}
+
+// TakeFence is [Lock.Fence] with the protection against paused holders of [Lock.TransactContext],
+// for a PostgreSQL transaction that you or a framework have begun. It sets the [IdleTimeout], and
+// disconnects the transactions of older holders that block the fence. Newer holders disconnect this
+// transaction in turn, so commit before you release the lock.
+//
+// Only the database judges the token: a lost lock passes until a newer holder has. Run the
+// statements that follow under [Lock.Context].
+//
+// For a dialect other than [PostgreSQL], the error is [ErrInvalid]. After any error, the
+// transaction has been rolled back, so that its later statements fail with [sql.ErrTxDone].
+func (l *Lock) TakeFence(ctx context.Context, tx *sql.Tx, dialect Dialect, opts ...TxOption) error {
+	return l.takeFence(ctx, tx, dialect, l.session.client.settings.Lease, opts)
+}
+
+func (l *Lock) takeFence(ctx context.Context, tx *sql.Tx, dialect Dialect, lease time.Duration,
+	opts []TxOption) error {
+	o, err := l.txOptions(lease, opts)
+	if dialect != PostgreSQL {
+		err = l.fenceError(fail(ErrInvalid,
+			"TakeFence supports only PostgreSQL: use TransactContext or Fence"), false)
+	} else if err == nil {
+		err = joinPostgres(ctx, l, o, tx.ExecContext, tx.QueryRowContext)
+	}
+	if err != nil {
+		// An error that the server has not seen, such as the end of ctx, leaves tx writable.
+		_ = tx.Rollback()
+	}
+	return err
+}
+
 // PgxRow describes pgx.Row, so that this module need not import pgx.
 type PgxRow interface{ Scan(dest ...any) error }
 
@@ -84,11 +127,11 @@ type PgxTx[Tag any, Row PgxRow] interface {
 //	err := chubby.FencePgx(ctx, lock, tx)
 func FencePgx[Tx PgxTx[Tag, Row], Tag any, Row PgxRow](ctx context.Context, lock *Lock, tx Tx,
 	opts ...TxOption) error {
-	o, err := lock.txOptions(opts)
+	o, err := lock.txOptions(lock.session.client.settings.Lease, opts)
 	if err != nil {
 		return err
 	}
-	return (&pgxTransaction[Tx, Tag, Row]{lock: lock, tx: tx}).fence(ctx, o)
+	return joinPostgres(ctx, lock, o, tx.Exec, tx.QueryRow)
 }
 
 // TransactPgx is [Lock.TransactContext] for native pgx. Pass it the Begin method of a pool or a
@@ -114,17 +157,7 @@ func (t *pgxTransaction[Tx, Tag, Row]) begin(ctx context.Context, o txOptions) (
 		return err
 	}
 	t.begun = true
-	return t.fence(ctx, o)
-}
-
-func (t *pgxTransaction[Tx, Tag, Row]) fence(ctx context.Context, o txOptions) (err error) {
-	if o.isolation != sql.LevelDefault {
-		_, err = t.tx.Exec(ctx, "SET TRANSACTION ISOLATION LEVEL "+o.isolation.String())
-	}
-	if err == nil {
-		_, err = fencePostgres(ctx, t.lock, o, t.tx.Exec, t.tx.QueryRow)
-	}
-	return err
+	return joinPostgres(ctx, t.lock, o, t.tx.Exec, t.tx.QueryRow)
 }
 
 func (t *pgxTransaction[Tx, Tag, Row]) commit(ctx context.Context) error { return t.tx.Commit(ctx) }

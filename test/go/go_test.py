@@ -227,9 +227,13 @@ def databases():
     go.driver()
     with fenced("postgresql") as pg, fenced("mariadb") as maria, fenced("sqlite") as lite, \
             tempfile.TemporaryDirectory() as directory:
-        go.run("go", "test", "-count=1", "-vet=off", "-tags=libsqlite3", ".", cwd=f"{HERE}/user",
-               DSN_postgres=postgresql_url(pg), DSN_mysql=f"root@unix({maria.socket})/demo",
-               DSN_sqlite3=f"{lite.room}/demo.db")
+        test = "go", "test", "-count=1", "-vet=off", "-tags=libsqlite3"
+        go.run(*test, ".", cwd=f"{HERE}/user", DSN_postgres=postgresql_url(pg),
+               DSN_mysql=f"root@unix({maria.socket})/demo", DSN_sqlite3=f"{lite.room}/demo.db")
+        with fences.started("postgresql") as older:  # Its fence has no take_fence.
+            fences.install_older(older)
+            go.run(*test, "-run", "TestTakeFence///eviction", ".", cwd=f"{HERE}/user",
+                   DSN_postgres=postgresql_url(older))
         pg.run("DELETE FROM chubby.fences")
         assert_leads(program := build_leader(directory), pg)
         assert_hands_over(program, pg)
