@@ -11,10 +11,10 @@ import tempfile
 
 from lib import cases, java, ports, tutorial
 from lib import cell as cells
-from lib.cases import case, long_case
+from lib.cases import case, long_case, nightly_case
 
-sys.path.insert(0, f"{cells.TOP}/deploy/fencing")
-import storages  # noqa: E402
+sys.path.insert(0, f"{cells.TOP}/test/cell/fencing")
+from fences import install_older, storages  # noqa: E402
 
 SOURCES = f"{cells.TOP}/libchubby/java"
 START_S = 3 * cases.HANG_S  # A JVM needs long to start on a busy machine.
@@ -54,13 +54,13 @@ class Sqlite(storages.Sqlite):
 
 
 @contextlib.contextmanager
-def database(kind):
+def database(kind, install=storages.Storage.install):
     with tempfile.TemporaryDirectory(prefix="chubby-java-") as room:
         db, base = kind(room, cells.CHUBBY), ports.free_base(ports.PER_BASE)
         db.port = base + 1
         try:
             with storages.server(db):
-                db.install()
+                install(db)
                 yield db
         except storages.Missing as e:
             raise cases.Missing(str(e)) from None
@@ -105,12 +105,28 @@ def style():
         java.maven(cells.TOP, f"{java.ROOM}/style", "-N", "checkstyle:check")
 
 
+def check_take(postgresql, *others):
+    postgresql.create()
+    with cells.Cell(1) as c:
+        run([*java.command("chubby.programs.TakeCheck"), postgresql.jdbc(),
+             *(db.jdbc() for db in others)], env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)))
+
+
 @case
 def fences():
-    """each database refuses an old token with StaleTokenException, and nothing else with it"""
+    """each database refuses an old token with StaleTokenException, and nothing else with it;
+    take() evicts a paused holder in PostgreSQL, and refuses the other databases"""
     with database(Postgresql) as a, database(Mariadb) as b, database(Sqlite) as c:
         run([*java.command("chubby.programs.FenceCheck"), f"jdbc:sqlite:{c.room}/no-fence.db",
              a.jdbc(), b.jdbc(), c.jdbc()])
+        check_take(a, b, c)
+
+
+@nightly_case
+def older_fence():
+    """take() also evicts with a fence that has no take_fence"""
+    with database(Postgresql, install_older) as db:
+        check_take(db)
 
 
 @case

@@ -3,13 +3,16 @@ package chubby;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
+import java.sql.SQLFeatureNotSupportedException;
+import java.time.Duration;
 import java.util.Objects;
 import javax.sql.DataSource;
 
 /**
  * The fence that {@code chubby fence install} puts into PostgreSQL, MariaDB or SQLite. Use
  * {@code transact} to run a fenced transaction. If a framework manages your transactions, call
- * {@code enter} at the start of each, before the first read.
+ * {@code take} at the start of each, before the first read. Call {@code enter} instead if the
+ * database is not PostgreSQL, or if the lock is released before the commit.
  */
 public final class JdbcFence {
     static final int SQLITE_CONSTRAINT = 19;
@@ -127,7 +130,59 @@ public final class JdbcFence {
     }
 
     /**
+     * Passes the fence in a PostgreSQL transaction that you or a framework have begun, and protects
+     * against paused holders as {@code transact} does. It sets the transaction's idle timeout to
+     * the client's lease, and disconnects the transactions of older holders that block the fence.
+     *
+     * <p>Newer holders disconnect this transaction in turn, so commit before you close the lock. A
+     * lock that is acquired and closed inside a {@code @Transactional} method needs {@code enter}.
+     *
+     * <p>Only the database judges the token: a lost lock passes until a newer holder has, and a
+     * loss does not cancel the transaction. Roll back after any exception.
+     *
+     * @param db a connection without auto-commit
+     * @param lock the lock that protects the data
+     * @throws StaleTokenException if a newer holder has passed the fence
+     * @throws SQLFeatureNotSupportedException if the database is not PostgreSQL
+     * @throws SQLException if the connection commits by itself, or the database has no fence
+     */
+    public static void take(Connection db, FencedLock lock) throws SQLException {
+        take(db, lock.fenceName(), lock.token(), lock.handle.session.cell.settings.lease);
+    }
+
+    /**
+     * Is {@link #take(Connection, FencedLock)} for a {@link Claim}, for a token that came from
+     * elsewhere, or for another idle timeout.
+     *
+     * @param db a connection without auto-commit
+     * @param fenceName the lock's fence name
+     * @param token the lock's token
+     * @param idleTimeout see {@link TransactionOptions#withIdleTimeout}
+     * @throws StaleTokenException if a newer holder has passed the fence
+     * @throws SQLFeatureNotSupportedException if the database is not PostgreSQL
+     * @throws SQLException if the connection commits by itself, or the database has no fence
+     */
+    public static void take(Connection db, String fenceName, long token, Duration idleTimeout)
+            throws SQLException {
+        Objects.requireNonNull(fenceName);
+        TransactionOptions.checkIdleTimeout(idleTimeout);
+        requireTransaction(db);
+        String product = db.getMetaData().getDatabaseProductName();
+        if (!product.equals("PostgreSQL")) {
+            throw new SQLFeatureNotSupportedException("JdbcFence.take() supports only PostgreSQL, "
+                    + "not " + product + ": use transact() or enter()", "0A000");
+        }
+        new PostgresqlFence(db, fenceName, token, fenceName + " with token " + token)
+                .pass(db, idleTimeout, false);
+    }
+
+    /**
      * Shows a lock's token to the database. A newer holder then waits until this transaction ends.
+     * Roll back after any exception.
+     *
+     * <p>This call sets no timeout, does not evict a former holder, and cannot be evicted. So a
+     * holder that is paused in its transaction blocks its successors. Prefer {@code transact} or
+     * {@code take}, unless the lock is released before the commit.
      *
      * @param db a connection without auto-commit
      * @param lock the lock that protects the data
@@ -139,7 +194,8 @@ public final class JdbcFence {
     }
 
     /**
-     * Shows a token that came from elsewhere, such as {@code $CHUBBY_FENCING_TOKEN}.
+     * Shows a token that came from elsewhere, such as {@code $CHUBBY_FENCING_TOKEN}. Like
+     * {@link #enter(Connection, FencedLock)}, it has no timeout and no eviction.
      *
      * @param db a connection without auto-commit
      * @param fenceName the lock's fence name
@@ -149,10 +205,7 @@ public final class JdbcFence {
      */
     public static void enter(Connection db, String fenceName, long token) throws SQLException {
         Objects.requireNonNull(fenceName);
-        if (db.getAutoCommit()) {
-            throw new SQLException("the fence guards nothing outside a transaction: call "
-                    + "setAutoCommit(false) first", "CHF02");
-        }
+        requireTransaction(db);
         String product = db.getMetaData().getDatabaseProductName();
         String statement = switch (product) {
             case "PostgreSQL" -> "CALL chubby.enter_fence(?, ?)";
@@ -170,6 +223,13 @@ public final class JdbcFence {
                 throw new StaleTokenException(fenceName, token, e);
             }
             throw e;
+        }
+    }
+
+    private static void requireTransaction(Connection db) throws SQLException {
+        if (db.getAutoCommit()) {
+            throw new SQLException("the fence guards nothing outside a transaction: call "
+                    + "setAutoCommit(false) first", "CHF02");
         }
     }
 }

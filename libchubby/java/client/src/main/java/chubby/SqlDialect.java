@@ -25,12 +25,14 @@ import java.util.List;
 abstract class SqlDialect {
     final Connection db;
     final FencedLock lock;
-    final ByteBuffer nameHash;
 
     private SqlDialect(Connection db, FencedLock lock) {
         this.db = db;
         this.lock = lock;
-        nameHash = Assignment.sha256(lock.fenceName().getBytes(StandardCharsets.UTF_8));
+    }
+
+    static ByteBuffer hash(String fenceName) {
+        return Assignment.sha256(fenceName.getBytes(StandardCharsets.UTF_8));
     }
 
     static SqlDialect of(Connection db, FencedLock lock) throws SQLException {
@@ -105,13 +107,13 @@ abstract class SqlDialect {
         }
     }
 
-    void logTermination() {
+    static void logTermination(String holder) {
         Threads.LOG.log(WARNING, "terminated the database session of a former holder, which "
-                + "blocked the fence of " + lock);
+                + "blocked the fence of " + holder);
     }
 
-    void logFailedTermination(Exception cause) {
-        Threads.LOG.log(WARNING, "cannot terminate a stale transaction at the fence of " + lock
+    static void logFailedTermination(String holder, Exception cause) {
+        Threads.LOG.log(WARNING, "cannot terminate a stale transaction at the fence of " + holder
                 + ": check that all holders connect as the same database user", cause);
     }
 
@@ -124,29 +126,7 @@ abstract class SqlDialect {
                 + " before JdbcFence.transact()", "25001");
     }
 
-    /**
-     * Two shared advisory locks carry the halves of the token. An exclusive one shows without
-     * waiting whether the fence is occupied.
-     */
     private static final class Postgresql extends SqlDialect {
-        private static final String SET_UP = """
-                SELECT pg_try_advisory_xact_lock_shared(%s, %s),
-                    pg_try_advisory_xact_lock_shared(%s, %s), pg_try_advisory_xact_lock(%s)::int,
-                    set_config('idle_in_transaction_session_timeout', least(%s, nullif(1000 *
-                        extract(epoch FROM current_setting('idle_in_transaction_session_timeout')
-                            ::interval), 0))::int::text, true)""";
-        private static final String TERMINATE = """
-                WITH tags AS (
-                    SELECT pid, classid::bigint AS name, objid::bigint AS token
-                    FROM pg_locks JOIN pg_database d ON d.oid = database
-                    WHERE locktype = 'advisory' AND objsubid = 2 AND datname = current_database())
-                SELECT count(pg_terminate_backend(pid)) FROM tags high JOIN tags low USING (pid)
-                WHERE high.name = %s AND low.name = %s AND (high.token << 31) + low.token < %s""";
-
-        private final long fenceKey = nameHash.getLong(0) >>> 1;
-        private final int highKey = (nameHash.getInt(8) >>> 1) | 1;
-        private final int lowKey = (nameHash.getInt(12) >>> 1) & ~1;
-
         Postgresql(Connection db, FencedLock lock) {
             super(db, lock);
         }
@@ -162,23 +142,8 @@ abstract class SqlDialect {
 
         @Override
         void begin(Connection guarded, Duration idleTimeout) throws SQLException {
-            String setUp = SET_UP.formatted(highKey, (int) (lock.token() >> 31), lowKey,
-                    lock.token() & Integer.MAX_VALUE, fenceKey, idleTimeout.toMillis());
-            boolean isOccupied = execute(setUp).get(2).equals("0");
-            if (isOccupied) {
-                try {
-                    String terminate = TERMINATE.formatted(highKey, lowKey, lock.token());
-                    if (!execute(terminate).get(0).equals("0")) {
-                        logTermination();
-                    }
-                } catch (SQLException e) {
-                    logFailedTermination(e);
-                    db.rollback();
-                    execute(setUp);
-                }
-                execute(guarded, "SELECT pg_advisory_xact_lock(" + fenceKey + ")");
-            }
-            JdbcFence.enter(guarded, lock);
+            new PostgresqlFence(db, lock.fenceName(), lock.token(), lock.toString())
+                    .pass(guarded, idleTimeout, true);
         }
 
         /** After a failed statement, this query fails too, and COMMIT would silently roll back. */
@@ -200,7 +165,8 @@ abstract class SqlDialect {
         /** The codes of a snapshot conflict, a lock timeout, a full lock table and a deadlock. */
         private static final List<Integer> ROLLBACK_CODES = List.of(1020, 1205, 1206, 1213);
 
-        private final String name = "chubby " + HexFormat.of().formatHex(nameHash.array(), 0, 16);
+        private final String name =
+                "chubby " + HexFormat.of().formatHex(hash(lock.fenceName()).array(), 0, 16);
         private final String fenceTag = "'" + name + "'";
         private final String tokenTag = "'" + name + " " + lock.token() + "'";
         /** An expression for the connection that is behind the fence with another token, or 0. */
@@ -279,13 +245,13 @@ abstract class SqlDialect {
             try {
                 if (lock.isConfirmedByCell()) {
                     execute("KILL IF(" + rival + " = " + id + ", " + id + ", 0)");
-                    logTermination();
+                    logTermination(lock.toString());
                 }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             } catch (SQLException | ChubbyException e) {
                 if (!(e instanceof SQLException sql && sql.getErrorCode() == ER_NO_SUCH_THREAD)) {
-                    logFailedTermination(e);
+                    logFailedTermination(lock.toString(), e);
                 }
             }
         }

@@ -5,7 +5,7 @@ import java.sql.SQLNonTransientException;
 
 /**
  * The lock is no longer held: the database has seen a larger token, or the lock ended during
- * {@code JdbcFence.transact}. Stop the work. After {@code JdbcFence.enter}, also roll back.
+ * {@code JdbcFence.transact}. Stop the work. After {@code take} or {@code enter}, also roll back.
  */
 public final class StaleTokenException extends SQLNonTransientException {
     static final String SQL_STATE = "CHF01";

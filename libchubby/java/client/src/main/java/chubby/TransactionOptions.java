@@ -51,10 +51,14 @@ public final class TransactionOptions {
      * @return the changed options
      */
     public TransactionOptions withIdleTimeout(Duration time) {
+        checkIdleTimeout(time);
+        return new TransactionOptions(isolation, time);
+    }
+
+    static void checkIdleTimeout(Duration time) {
         if (time.toSeconds() < 1 || time.compareTo(Duration.ofDays(1)) > 0) {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
                     "an idle timeout must be 1 second to 1 day");
         }
-        return new TransactionOptions(isolation, time);
     }
 }

@@ -70,7 +70,7 @@ record TransactCheck(ChubbyClient client, String url) {
     }
 
     /** Runs the statements, and returns the first value of the last query. */
-    private static String run(Connection db, String... statements) throws SQLException {
+    static String run(Connection db, String... statements) throws SQLException {
         String value = null;
         for (String sql : statements) {
             try (Statement statement = db.createStatement()) {
