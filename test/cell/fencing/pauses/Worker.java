@@ -34,7 +34,8 @@ final class Worker {
                     LockOptions.exclusive().withLockDelay(Duration.ZERO));
             System.out.println("held");
             for (Scanner lines = new Scanner(System.in); lines.hasNextInt();) {
-                System.out.println(batch(lock, lines.nextInt()) ? "done" : "failed");
+                boolean isDone = batch(lock, lines.nextInt(), args.length > 0);
+                System.out.println(isDone ? "done" : "failed");
             }
         }
     }
@@ -43,11 +44,12 @@ final class Worker {
         return Duration.ofMillis(Long.parseLong(getenv(name)));
     }
 
-    private static boolean batch(FencedLock lock, int count) {
+    private static boolean batch(FencedLock lock, int count, boolean takes) {
         var options = TransactionOptions.defaults().withIdleTimeout(duration("IDLE_MS"));
         try (Connection db = DriverManager.getConnection(URL)) {
             for (int i = 0; i < count; i++) {
-                long value = JdbcFence.transact(db, lock, options, Worker::increment);
+                long value = takes ? take(db, lock)
+                        : JdbcFence.transact(db, lock, options, Worker::increment);
                 System.out.println("committed " + value);
             }
             return true;
@@ -55,6 +57,14 @@ final class Worker {
             e.printStackTrace();
             return false;
         }
+    }
+
+    private static long take(Connection db, FencedLock lock) throws SQLException, IOException {
+        db.setAutoCommit(false);
+        JdbcFence.take(db, lock.fenceName(), lock.token(), duration("IDLE_MS"));
+        long value = increment(db);
+        db.commit();
+        return value;
     }
 
     private static long increment(Connection tx) throws SQLException, IOException {

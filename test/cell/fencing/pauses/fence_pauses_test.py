@@ -33,7 +33,8 @@ sys.path.append(os.path.dirname(pause_workers.HERE))
 from fences import storages  # noqa: E402
 
 # In this order, even the short form has Go and Java evict users of the SQL call, and the reverse.
-CLIENTS = ["c", "go", "python", "java", "shell"]
+# The workers named "take" begin and commit their own transactions, as a framework would.
+CLIENTS = ["c", "go", "java-take", "python", "go-take", "java", "shell"]
 Workload = collections.namedtuple("Workload", "name rows row_bytes copies")
 WORKLOADS = [Workload("small statements", 1, 1, False),
              Workload("large results", 2000, 16000, False),
@@ -132,7 +133,7 @@ def servers():
 
 
 def table():
-    """The list lengths are coprime, so 30 rows of a client cover every combination."""
+    """The list lengths are coprime, so 42 rows of a client cover every combination."""
     rng = random.Random(cases.seed())
     rows = [Row(holder, CLIENTS[(i + 1) % len(CLIENTS)], WORKLOADS[i % len(WORKLOADS)],
                 ROUTES[i % len(ROUTES)], rng.uniform(0, 0.3))

@@ -32,9 +32,13 @@ def build(directory):
                     "-d", directory, f"{HERE}/Worker.java"], check=True)
     python = ["env", f"PYTHONPATH={cells.TOP}/libchubby/python",
               f"CHUBBY_LIBRARY={LIBRARY}/libchubby.so", sys.executable, "-B", f"{HERE}/worker.py"]
+    in_go = ["env", "GORACE=halt_on_error=1", f"{directory}/go"]
+    in_java = ["java", *java.FLAGS, "-cp", f"{directory}:{jars}", "Worker"]
     return {"c": [f"{directory}/c"],
-            "go": ["env", "GORACE=halt_on_error=1", f"{directory}/go"],
-            "java": ["java", *java.FLAGS, "-cp", f"{directory}:{jars}", "Worker"],
+            "go": in_go,
+            "go-take": [*in_go, "--take"],
+            "java": in_java,
+            "java-take": [*in_java, "--take"],
             "python": python,
             "shell": ["env", f"PATH={os.path.dirname(cells.CHUBBY)}:{os.environ['PATH']}",
                       "sh", f"{HERE}/worker.sh"],
