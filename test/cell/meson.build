@@ -169,6 +169,7 @@ cell_tests = [
   ['example_fences',   'cell',    240, 'examples'],
   ['examples',         'cell',    240, 'examples'],
   ['failover',         'cell',    600, 'worker'],
+  ['fence_backup',     'cell',    600, ''],
   ['fence_eviction',   'cell',    400, ''],
   ['fence_locks',      'cell',    120, ''],
   ['fence_names',      'nightly', 600, ''],
