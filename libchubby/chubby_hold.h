@@ -1,6 +1,6 @@
 /*
- * Holds locks of a chubby cell, and follows its files and leaders, without callbacks.
- * chubby_hold(3) and chubby_follower_new(3) have the details and examples.
+ * Holds locks of a chubby cell, fences storage, and follows files and leaders, without callbacks.
+ * chubby_hold(3), chubby_fence(3) and chubby_follower_new(3) have the details and examples.
  *
  * A *client* opens sessions as they are needed. A *hold* is one acquisition of one lock. Once a
  * hold is lost, it stays lost; acquire the lock again to get a new hold with a new fencing token.
@@ -94,6 +94,41 @@ CHUBBY_API enum chubby_code chubby_hold_release(struct chubby_hold *hold,
 /* Releases the lock if necessary, and frees the hold. With the option `background`, this waits for
  * the cell only if it ends the session. NULL is allowed. */
 CHUBBY_API void chubby_hold_free(struct chubby_hold *hold);
+
+/* ---- fenced storage ------------------------------------------------------------------------- */
+
+enum chubby_database {
+	CHUBBY_POSTGRESQL = 1,
+	CHUBBY_MARIADB = 2,
+	CHUBBY_SQLITE = 3,
+};
+
+/* Returns the SQL that begins a fenced transaction, in a database where `chubby fence install` has
+ * run. Execute it in place of BEGIN, with PQexec(), mysql_query() or sqlite3_exec(), and roll back
+ * after any error. The text is never NULL or empty, and stays valid until the hold is freed. Before
+ * the grant, it is a text that the fence rejects. */
+CHUBBY_MUST_USE CHUBBY_API const char *chubby_hold_fence_sql(struct chubby_hold *hold,
+							     enum chubby_database database);
+
+#define CHUBBY_FENCED_FILE_MAX_BYTES (1 << 30)
+
+/* These pass the fence of a file in the file system, and then read it or replace it atomically.
+ * They do not use the cell, and cancelling has no effect. Pass chubby_hold_fence_name() and
+ * chubby_hold_token(), or those values of any other lock. Free the contents with
+ * chubby_contents_free(), which is also allowed after a failure.
+ *
+ * LOCK_LOST: the token is stale. NOT_FOUND: the token was recorded, but there is no file to read.
+ * BUSY, DEADLINE_EXCEEDED: another process stayed inside the fence for `wait_ms`. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_file_read(const char *path,
+							     const char *fence_name, uint64_t token,
+							     int64_t wait_ms,
+							     struct chubby_contents *ret_contents,
+							     struct chubby_error *ret_error);
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_file_write(const char *path,
+							      const char *fence_name,
+							      uint64_t token, const void *data,
+							      size_t size_bytes, int64_t wait_ms,
+							      struct chubby_error *ret_error);
 
 /* ---- files and leaders ---------------------------------------------------------------------- */
 

@@ -96,6 +96,7 @@ class [[nodiscard]] value
       private:
 	friend class client;
 	friend class follower;
+	friend class hold;
 	struct deleter {
 		void operator()(char *data) const noexcept
 		{
@@ -232,6 +233,32 @@ class [[nodiscard]] hold
 			return CHUBBY_INVALID_PATH;
 		return chubby_hold_write(get(), path.c_str(), data.data(), data.size(), limit.ms(),
 					 ret_error);
+	}
+	[[nodiscard]] const char *fence_sql(chubby_database database) const noexcept
+	{
+		return chubby_hold_fence_sql(get(), database);
+	}
+	/* These two access a fenced file in the file system. Their wait cannot be cancelled. */
+	value read_file(const std::string &path,
+			timeout limit = std::chrono::seconds(10)) const noexcept
+	{
+		chubby_contents contents{};
+		value v;
+
+		if (detail::path_is_whole(path, &v.error_) &&
+		    chubby_file_read(path.c_str(), fence_name(), token(), limit.ms(), &contents,
+				     &v.error_) == CHUBBY_OK)
+			v.take(contents);
+		return v;
+	}
+	[[nodiscard]] chubby_code write_file(const std::string &path, std::string_view data,
+					     timeout limit = std::chrono::seconds(10),
+					     chubby_error *ret_error = nullptr) const noexcept
+	{
+		if (!detail::path_is_whole(path, ret_error))
+			return CHUBBY_INVALID_PATH;
+		return chubby_file_write(path.c_str(), fence_name(), token(), data.data(),
+					 data.size(), limit.ms(), ret_error);
 	}
 	chubby_code release(chubby_error *ret_error = nullptr) const noexcept
 	{

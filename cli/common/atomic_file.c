@@ -16,7 +16,7 @@
 static const int ends[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
 
 /* The signal handler reads this; it is written while those signals are blocked. */
-static char *unfinished;
+static const char *unfinished;
 
 static void on_signal(int number)
 {
@@ -25,7 +25,7 @@ static void on_signal(int number)
 	fatal_signal_die(number);
 }
 
-static void remember(char *part)
+static void remember(const char *part)
 {
 	sigset_t set, before;
 
@@ -48,6 +48,13 @@ static void catch_signals(void)
 	}
 }
 
+void remove_on_signal(const char *path)
+{
+	remember(path);
+	if (path != NULL)
+		catch_signals();
+}
+
 static bool failed(const struct atomic_file *f, const char *what)
 {
 	say("%s: cannot %s: %s", f->path, what, strerror(errno));
@@ -66,14 +73,13 @@ bool atomic_file_begin(struct atomic_file *f, const char *path, bool replaces)
 		return false;
 	}
 	f->part = mem_format("%s.part-XXXXXX", path);
-	catch_signals();
 	f->fd = mkostemp(f->part, O_CLOEXEC); /* mode 0600 */
 	if (f->fd < 0) {
 		free(f->part);
 		f->part = NULL;
 		return failed(f, "write");
 	}
-	remember(f->part);
+	remove_on_signal(f->part);
 	return true;
 }
 

@@ -26,4 +26,8 @@ bool atomic_file_finish(struct atomic_file *f);
 /* Removes a file that is not finished. */
 void atomic_file_release(struct atomic_file *f);
 
+/* Has another temporary file removed if a signal ends the program. The path must stay valid until
+ * the next call; NULL: there is none. */
+void remove_on_signal(const char *path);
+
 #endif

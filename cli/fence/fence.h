@@ -4,6 +4,7 @@
 #define CHUBBY_CLI_FENCE_H
 
 #include "common/cli.h"
+#include "file_fence/file_fence.h"
 
 extern const struct command command_fence;
 
@@ -65,14 +66,6 @@ bool fence_postgresql_services_hide(void);
 
 /* ---- fence_locks.c ---- */
 
-/* FILE with this suffix has the fence name of the lock that guards FILE. */
-#define FENCE_NAME_SUFFIX ".fence-name"
-
-struct fence_hold {
-	const char *name; /* NULL: the lock is not known */
-	uint64_t token;
-};
-
 struct fence_locks {
 	struct fence_hold given;  /* what the user has chosen; token 0: nothing */
 	struct fence_hold *holds; /* owned; those of the environment, the innermost first */
@@ -80,13 +73,13 @@ struct fence_locks {
 	char *sequencers; /* owned; the names point into it */
 };
 
-bool fence_name_is_valid(const char *name);
 /* Reads the options and the environment. Returns 0, or the exit status after a message. Release `l`
  * in either case. */
 int fence_locks_init(struct fence_locks *l, const char *given_token, const char *given_lock);
 void fence_locks_release(struct fence_locks *l);
 /* Chooses the hold for a file that the lock `guard` guards; NULL: the file does not know its lock.
- * Returns 0, or the exit status after a message. */
+ * If no hold is of that lock, the fence will refuse the choice. Returns 0, or the exit status after
+ * a message. */
 int fence_locks_choose(const struct fence_locks *l, const char *file, const char *guard,
 		       struct fence_hold *ret_hold);
 
@@ -95,11 +88,15 @@ int fence_install(const struct cli *c);
 int fence_show(const struct cli *c);
 
 /* ---- fence_command.c ---- */
-struct atomic_file;
 /* Adds the command's output to the file. Returns 0 only if the output is complete. */
-int fence_command_run(const struct cli *c, char *const command[], struct atomic_file *f);
+int fence_command_run(const struct cli *c, char *const command[], struct fence_part *part);
+
+/* ---- fence_mount.c ---- */
+void fence_mount_warn(const struct file_fence *f);
 
 /* ---- fence_file.c ---- */
+/* Returns the exit status for a result of the fence, after its message. */
+int fence_file_status(const struct file_fence *f, enum error e);
 int fence_read(const struct cli *c, const char *token, const char *lock);
 int fence_write(const struct cli *c, const char *token, const char *lock);
 

@@ -14,13 +14,12 @@
 #include <unistd.h>
 
 #include "child/child.h"
-#include "common/atomic_file.h"
 
 #define CHUNK_BYTES ((size_t)64 << 10)
 #define FORWARD_POLL_MS 5
 
 struct producer {
-	struct atomic_file *file; /* borrowed */
+	struct fence_part *part; /* borrowed */
 	struct signals signals;
 	struct run command;
 	struct forward forward;
@@ -34,8 +33,9 @@ static void output_copy(struct producer *p)
 {
 	uint8_t chunk[CHUNK_BYTES];
 	const ssize_t size = read(p->output, chunk, sizeof(chunk));
+	const struct bytes data = {chunk, (size_t)size};
 
-	if (size > 0 && atomic_file_add(p->file, (struct bytes){chunk, (size_t)size}))
+	if (size > 0 && fence_file_status(p->part->fence, fence_part_add(p->part, data)) == 0)
 		return;
 	if (size < 0)
 		say("cannot read the output of %s: %s", p->command.name, strerror(errno));
@@ -106,19 +106,19 @@ static int outcome(struct producer *p)
 	if (p->asked_to_end != 0)
 		return 128 + p->asked_to_end;
 	if (WIFSIGNALED(p->status)) {
-		say("%s is unchanged: %s was killed by signal %d (%s)", p->file->path,
+		say("%s is unchanged: %s was killed by signal %d (%s)", p->part->fence->path,
 		    p->command.name, WTERMSIG(p->status), strsignal(WTERMSIG(p->status)));
 		return 128 + WTERMSIG(p->status);
 	}
 	if (p->status != 0)
-		say("%s is unchanged: %s exited with status %d", p->file->path, p->command.name,
-		    WEXITSTATUS(p->status));
+		say("%s is unchanged: %s exited with status %d", p->part->fence->path,
+		    p->command.name, WEXITSTATUS(p->status));
 	return WEXITSTATUS(p->status);
 }
 
-int fence_command_run(const struct cli *c, char *const command[], struct atomic_file *f)
+int fence_command_run(const struct cli *c, char *const command[], struct fence_part *part)
 {
-	struct producer p = {.file = f};
+	struct producer p = {.part = part};
 	int ends[2], status;
 
 	if (pipe2(ends, O_CLOEXEC) != 0) {
@@ -139,7 +139,7 @@ int fence_command_run(const struct cli *c, char *const command[], struct atomic_
 	close(p.signals.fd);
 	signal(SIGPIPE, SIG_IGN);
 	signals_restore(&p.signals);
-	/* The handler of the atomic file removes it, and then this process dies by the signal. */
+	/* The handler removes the temporary file, and then this process dies by the signal. */
 	if (p.asked_to_end != 0)
 		raise(p.asked_to_end);
 	return status;

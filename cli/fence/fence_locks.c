@@ -7,28 +7,7 @@
 
 #include "base/check.h"
 #include "child/child.h"
-#include "wire/path.h"
 #include "wire/sequencer.h"
-
-bool fence_name_is_valid(const char *name)
-{
-	struct bytes cell, inner;
-	const char *why;
-
-	return path_parse(bytes_of_text(name), &cell, &inner, &why) == ERROR_OK;
-}
-
-static bool is_of_local(const char *name)
-{
-	return strncmp(name, "/ls/local", 9) == 0 && (name[9] == '/' || name[9] == '\0');
-}
-
-/* Without a cell nobody knows which one "local" is, so it matches each. */
-static bool names_match(const char *a, const char *b)
-{
-	return strcmp(a, b) == 0 || ((is_of_local(a) || is_of_local(b)) &&
-				     same_node(bytes_of_text(a), bytes_of_text(b)));
-}
 
 /* Counts the locks of the environment that have this name and this token; NULL and 0 stand for any.
  * One lock may be there twice, and counts once. *ret_hold is the innermost one. */
@@ -42,7 +21,7 @@ static size_t holds_find(const struct fence_locks *l, const char *name, uint64_t
 		const struct fence_hold *h = &l->holds[i];
 
 		if ((token != 0 && h->token != token) ||
-		    (name != NULL && !names_match(name, h->name)))
+		    (name != NULL && !fence_names_match(name, h->name)))
 			continue;
 		if (name != NULL && strcmp(name, h->name) == 0) {
 			*ret_hold = *h;
@@ -159,12 +138,6 @@ int fence_locks_choose(const struct fence_locks *l, const char *file, const char
 		    h.name, file);
 		return EXIT_USAGE;
 	}
-	if (count == 0 || (guard != NULL && h.name != NULL && !names_match(guard, h.name))) {
-		say("%s is guarded by the lock %s, not by %s: use that lock, or delete "
-		    "%s" FENCE_NAME_SUFFIX " when none of its holders is left",
-		    file, guard, count == 0 ? l->holds[0].name : h.name, file);
-		return EXIT_USAGE;
-	}
-	*ret_hold = h;
+	*ret_hold = count == 0 ? l->holds[0] : h;
 	return 0;
 }

@@ -7,9 +7,9 @@ paused_writer = executable('paused_writer', 'paused_writer.c', 'fenced_table.c',
 fenced_show = executable('fenced_show', 'fenced_show.c', 'fenced_table.c', dependencies: sqlite_dep)
 example_programs = [example_lock]
 foreach name : ['acl', 'acquire', 'barrier', 'cache', 'call', 'changes', 'claim', 'config',
-    'connect', 'contenders', 'discovery', 'elect', 'election', 'error', 'get', 'lock_all', 'multi',
-    'offer', 'open', 'per_key', 'queue', 'reload', 'semaphore', 'service', 'shard_of', 'shards',
-    'standby', 'watch']
+    'connect', 'contenders', 'discovery', 'elect', 'election', 'error', 'fenced_file', 'get',
+    'lock_all', 'multi', 'offer', 'open', 'per_key', 'queue', 'reload', 'semaphore', 'service',
+    'shard_of', 'shards', 'standby', 'watch']
   example_programs += executable('example_' + name, name + '.c', dependencies: chubby_dep)
 endforeach
 libuv_dep = dependency('libuv', required: false)

@@ -84,6 +84,8 @@ static void hold_destroy(struct chubby_hold *h)
 	free(h->address);
 	free(h->fence_name);
 	free(h->sequencer);
+	for (size_t i = 0; i < HOLD_DATABASES; i++)
+		free(atomic_load(&h->fence_sql[i]));
 	free(atomic_load(&h->cause));
 	free(h);
 }

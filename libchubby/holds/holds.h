@@ -1,13 +1,14 @@
 /*
  * holds: the functions of chubby_hold.h, built on the asynchronous calls of chubby.h.
  *
- *   client.c   a client, its connections, and the thread that serves its timers and cancellations
- *   steps.c    the state machine of one hold, from its first request to its end
- *   hold.c     the functions that the application calls on a hold
- *   errand.c   runs the blocking steps of recipes in the client's session
- *   files.c    reads, and writes that a hold guards
- *   follower.c follows a file or a leader
- *   signal.c   wakes the application
+ *   client.c    a client, its connections, and the thread for its timers and cancellations
+ *   steps.c     the state machine of one hold, from its first request to its end
+ *   hold.c      the functions that the application calls on a hold
+ *   errand.c    runs the blocking steps of recipes in the client's session
+ *   files.c     reads, and writes that a hold guards
+ *   fence_sql.c the statements that begin a fenced transaction
+ *   follower.c  follows a file or a leader
+ *   signal.c    wakes the application
  *
  * One mutex guards a client and all its holds, and any thread that has it may advance a hold.
  * Nothing waits for the cell with that mutex. Discarding a call or closing a handle does wait for
@@ -25,6 +26,7 @@
 #include "chubby_hold.h"
 
 #define HOLD_BACKOFF_MIN_NS (20 * NS_PER_MS)
+#define HOLD_DATABASES 3 /* the values of enum chubby_database */
 
 struct errand;
 
@@ -97,7 +99,8 @@ struct chubby_hold {
 
 	char *fence_name, *sequencer; /* owned; written once, before the token */
 	_Atomic(uint64_t) token;
-	_Atomic(char *) cause; /* owned; why the cell has taken the lock away */
+	_Atomic(char *) fence_sql[HOLD_DATABASES]; /* owned; each is made at its first use */
+	_Atomic(char *) cause;                     /* owned; why the cell has taken the lock away */
 	atomic_bool is_cancelled;
 	bool is_awaited;    /* The acquiring thread waits for `call`; no other may advance. */
 	bool is_grant_news; /* No wait has reported the grant yet. */

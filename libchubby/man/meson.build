@@ -36,6 +36,7 @@ man3 = {
     'chubby_contenders_start', 'chubby_contenders_finish', 'chubby_contenders_free',
     'chubby_contender_claim_left_ms'],
   'chubby_error': ['chubby_code_name', 'chubby_code_text'],
+  'chubby_fence': ['chubby_hold_fence_sql', 'chubby_file_read', 'chubby_file_write'],
   'chubby_follower_new': ['chubby_follower_next', 'chubby_follower_fd', 'chubby_follower_cancel',
     'chubby_follower_free', 'chubby_client_read', 'chubby_hold_write'],
   'chubby_get': ['chubby_read', 'chubby_stat', 'chubby_set', 'chubby_delete',

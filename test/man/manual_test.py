@@ -150,9 +150,9 @@ def codes():
 
 
 def hold_names():
-    """The two pages of chubby_hold.h name each of its options, constants and C++ methods."""
+    """The pages of chubby_hold.h name each of its options, constants and C++ methods."""
     header, page = read("libchubby/chubby_hold.h"), read("libchubby/man/chubby_hold.3")
-    page += read("libchubby/man/chubby_follower_new.3")
+    page += read("libchubby/man/chubby_follower_new.3") + read("libchubby/man/chubby_fence.3")
     wanted = [f"Va {name}" for name in re.findall(r"(?m)^\t[\w *]+?(\w+);", header)]
     wanted += [f"Dv {name}" for name in re.findall(r"(CHUBBY_\w+) [=(]", header)]
     classes = read("libchubby/chubby_hold.hpp").split("timeout forever", 1)[1]

@@ -23,16 +23,21 @@ bool directory_sync(const char *path)
 	return code == 0;
 }
 
+char *directory_of(const char *file)
+{
+	const char *slash = strrchr(file, '/');
+
+	if (slash == NULL)
+		return mem_strdup(".");
+	return mem_format("%.*s", slash == file ? 1 : (int)(slash - file), file);
+}
+
 bool directory_sync_of(const char *file)
 {
-	char *directory = mem_strdup(file), *slash = strrchr(directory, '/');
-	bool synced;
-	int code;
+	char *directory = directory_of(file);
+	const bool synced = directory_sync(directory);
+	const int code = errno;
 
-	if (slash != NULL)
-		slash[slash == directory ? 1 : 0] = '\0';
-	synced = directory_sync(slash != NULL ? directory : ".");
-	code = errno;
 	free(directory);
 	errno = code;
 	return synced;

@@ -7,6 +7,9 @@
 
 #include <stdbool.h>
 
+/* Returns the path of the directory that contains this file; the caller frees it. */
+char *directory_of(const char *file);
+
 /* Syncs the directory itself, not the files in it. False: errno says why not. Some file systems,
  * on servers for instance, cannot do this; they are taken to need none. */
 bool directory_sync(const char *path);

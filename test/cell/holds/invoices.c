@@ -30,17 +30,17 @@ static bool execute(PGconn *db, const char *statement, int count, const char *co
 }
 
 /* After SIGUSR1, the process stops at the worst moment: between reading and writing. */
-static bool invoice_write(PGconn *db, const struct chubby_hold *hold)
+static bool invoice_write(PGconn *db, struct chubby_hold *hold)
 {
 	char token[24], pid[24];
-	const char *values[] = {chubby_hold_fence_name(hold), token, pid};
-	PGresult *next;
-	bool ok;
+	const char *values[] = {NULL, token, pid};
+	PGresult *next = PQexec(db, chubby_hold_fence_sql(hold, CHUBBY_POSTGRESQL));
+	bool ok = PQresultStatus(next) == PGRES_COMMAND_OK;
 
 	snprintf(token, sizeof(token), "%" PRIu64, chubby_hold_token(hold));
 	snprintf(pid, sizeof(pid), "%d", getpid());
-	if (!execute(db, "BEGIN", 0, NULL) ||
-	    !execute(db, "CALL chubby.take_fence($1, $2)", 2, values))
+	PQclear(next);
+	if (!ok)
 		return false;
 	next = PQexec(db, "SELECT coalesce(max(number), 0) + 1 FROM invoices");
 	if (wants_pause) {

@@ -64,6 +64,11 @@ int main()
 	WANT(other.follow_file("/ls/local/cc/saved").next().text() == "one");
 	WANT(other.follow_leader("/ls/local/cc/election").next().text().empty());
 	WANT(other.follow_file(std::string(1, '\0')).next().error().code == CHUBBY_INVALID_PATH);
+	WANT(first.read_file("fenced").error().code == CHUBBY_NOT_FOUND);
+	WANT(first.write_file("fenced", "two") == CHUBBY_OK);
+	WANT(first.read_file("fenced").text() == "two");
+	WANT(std::remove("fenced") == 0 && std::remove("fenced.fence") == 0);
+	WANT(std::string(first.fence_sql(CHUBBY_SQLITE)).find(path) != std::string::npos);
 	WANT(first.token() > token && first.release() != CHUBBY_LOCK_LOST && !first.is_held());
 	WANT(std::string(first.fence_name()) == path && !hold().is_held());
 	std::puts("held");
