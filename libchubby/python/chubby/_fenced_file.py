@@ -1,6 +1,7 @@
-"""A local file that refuses old fencing tokens. docs/fences.md has the format of its fence.
+"""A file that refuses old fencing tokens. docs/fences.md has the format of its fence.
 
-`chubby fence read` and `chubby fence write` take the same steps, so both can share one file.
+The C library and `chubby fence` take the same steps, so all can share one file.
+libchubby/file_fence/file_fence.h explains those for network file systems.
 """
 from __future__ import annotations
 
@@ -16,6 +17,7 @@ from typing import Callable, Protocol, TypeVar
 from ._arguments import Seconds, seconds
 from ._errors import LockLost
 from ._native import as_bytes
+from ._network_files import is_on_network, warn_if_unsafe
 
 DIGITS = 20
 TOKEN_MAX = 2**63 - 1
@@ -79,8 +81,9 @@ class FencedFile:
         number, name = self._identify(token)
         _occupy_standard_descriptors()
         self._status()
+        is_network = self._is_on_network()
         # An earlier call may have written this token, and failed before it was on the disk.
-        file = self._pass(number, name, lambda: open(self.path, "rb"), always_sync=True)
+        file = self._pass(number, name, is_network, lambda: open(self.path, "rb"), always_sync=True)
         # Writers replace the file, so a slow reader need not keep them out.
         with file:
             return file.read()
@@ -91,20 +94,28 @@ class FencedFile:
         data = as_bytes(data)
         _occupy_standard_descriptors()
         old = self._status()
+        is_network = self._is_on_network()
         part = f"{self.path}.part-{os.urandom(6).hex()}"
+        labelled = f"{part}.{number:0{DIGITS}d}"
         fd = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666 if old is None else 0o600)
         try:
             # The contents reach the disk before anybody has to wait for this process.
             with open(fd, "wb") as file:
                 file.write(data)
                 file.flush()
+                # The client may have cached an earlier file, until it created the temporary one.
+                old = (self._status() or old) if is_network else old
                 if old is not None:
                     _give_rights(fd, old)
                 os.fsync(fd)
-            self._pass(number, name, lambda: self._replace_by(part), always_sync=False)
+            is_labelled = is_network and _label(part, labelled)
+            self._pass(number, name, is_network,
+                       lambda: self._replace_by(labelled if is_labelled else part, is_labelled),
+                       always_sync=False)
         except BaseException:
-            with contextlib.suppress(OSError):
-                os.unlink(part)
+            for leftover in part, labelled:
+                with contextlib.suppress(OSError):
+                    os.unlink(leftover)
             raise
 
     def _identify(self, given: int | Held) -> tuple[int, str | None]:
@@ -132,7 +143,14 @@ class FencedFile:
             raise OSError(f"{self.path} is a link or no ordinary file, and cannot have a fence.")
         return status
 
-    def _pass(self, token: int, name: str | None, step: Callable[[], T], always_sync: bool) -> T:
+    def _is_on_network(self) -> bool:
+        is_network = is_on_network(os.path.dirname(self.path))
+        if is_network:
+            warn_if_unsafe(self.path)
+        return is_network
+
+    def _pass(self, token: int, name: str | None, is_network: bool, step: Callable[[], T],
+              always_sync: bool) -> T:
         """Refuses the token, or makes it the largest one and takes the step, with the fence locked.
 
         A context manager in Python would leave the fence locked after an unlucky Ctrl-C.
@@ -140,7 +158,9 @@ class FencedFile:
         with open(self._fence, "r+b", buffering=0, opener=_open_fence) as fence:
             try:
                 self._lock(fence.fileno())
-                if self._raise_to(fence.fileno(), token, name) or always_sync:
+                if is_network:
+                    self._refresh_names()
+                if self._raise_to(fence.fileno(), token, name, is_network) or always_sync:
                     os.fdatasync(fence.fileno())
                 return step()
             finally:
@@ -159,7 +179,12 @@ class FencedFile:
                                        "may be suspended.") from None
             time.sleep(POLL_S)
 
-    def _raise_to(self, fd: int, token: int, name: str | None) -> bool:
+    def _refresh_names(self) -> None:
+        """Opening the directory makes NFS check its cached names with the server."""
+        with contextlib.suppress(OSError):
+            os.close(os.open(os.path.dirname(self.path), os.O_RDONLY | os.O_DIRECTORY))
+
+    def _raise_to(self, fd: int, token: int, name: str | None, is_network: bool) -> bool:
         """Returns whether the token is new."""
         stored = os.pread(fd, DIGITS + 2, 0)
         if stored and not STORED_TOKEN.fullmatch(stored):
@@ -180,6 +205,8 @@ class FencedFile:
             self._write_name(name)
         if token == seen:
             return False
+        if is_network:
+            self._remove_older_parts(token)
         if not stored:
             self._sync_directory()
         if os.pwrite(fd, b"%0*d\n" % (DIGITS, token), 0) != DIGITS + 1:
@@ -225,8 +252,25 @@ class FencedFile:
             os.fsync(fd)
         self._sync_directory()
 
-    def _replace_by(self, part: str) -> None:
-        os.rename(part, self.path)
+    def _remove_older_parts(self, token: int) -> None:
+        """Makes the late rename of a former holder fail, as far as this process may."""
+        directory, file = os.path.split(self.path)
+        labelled = re.compile(rf"{re.escape(file)}\.part-[0-9a-z]+\.([0-9]{{{DIGITS}}})")
+        with contextlib.suppress(OSError):
+            for entry in os.listdir(directory):
+                found = labelled.fullmatch(entry)
+                if found and int(found[1]) < token:
+                    with contextlib.suppress(OSError):
+                        os.unlink(os.path.join(directory, entry))
+
+    def _replace_by(self, part: str, is_labelled: bool) -> None:
+        try:
+            os.rename(part, self.path)
+        except OSError as error:
+            if is_labelled and error.errno in (errno.ENOENT, errno.ESTALE):
+                raise StaleToken(f"fencing token {int(part[-DIGITS:])} is too old: a later holder "
+                                 f"has removed the temporary file {part}") from None
+            raise
         self._sync_directory()
 
     def _sync_directory(self) -> None:
@@ -235,6 +279,17 @@ class FencedFile:
             os.fsync(fd)
         finally:
             os.close(fd)
+
+
+def _label(part: str, labelled: str) -> bool:
+    """Returns False for a file whose name leaves no room for the token. It can still be written."""
+    try:
+        os.rename(part, labelled)
+    except OSError as error:
+        if error.errno != errno.ENAMETOOLONG:
+            raise
+        return False
+    return True
 
 
 def _checked_name(name: str) -> str:
