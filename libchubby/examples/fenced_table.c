@@ -4,15 +4,17 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "sqlite_fence.h"
-
 /* Earlier versions of this example kept their tokens in a table `fences`. This copies the tokens,
  * and sends programs that still use that table through the installed fence. */
 static const char migration[] =
-	"INSERT INTO chubby_fences SELECT lock, token FROM fences WHERE true"
+	"BEGIN IMMEDIATE;"
+	"INSERT INTO chubby_fences SELECT lock, token FROM fences UNION ALL"
+	"  SELECT alias, token FROM fences JOIN chubby_aliases USING (lock) UNION ALL"
+	"  SELECT a.lock, token FROM fences f JOIN chubby_aliases a ON alias = f.lock WHERE true"
 	"  ON CONFLICT DO UPDATE SET token = max(token, excluded.token);"
 	"CREATE TRIGGER IF NOT EXISTS fences_forward BEFORE INSERT ON fences"
-	"  BEGIN INSERT INTO chubby_fence VALUES(NEW.lock, NEW.token); END;";
+	"  BEGIN INSERT INTO chubby_fence VALUES(NEW.lock, NEW.token); END;"
+	"COMMIT";
 
 static const char schema[] =
 	"CREATE TABLE IF NOT EXISTS result("
@@ -26,7 +28,6 @@ static const char schema[] =
 	"BEGIN INSERT INTO history(name, value, token) "
 	"VALUES(NEW.name, NEW.value, NEW.token); END;";
 
-static const char fence_sql[] = "INSERT INTO chubby_fence VALUES(?1, ?2)";
 static const char write_sql[] =
 	"INSERT INTO result(name, token, value) VALUES(?1, ?2, ?3) "
 	"ON CONFLICT(name) DO UPDATE SET value = ?3, token = iif(?2 = 0, token, ?2)";
@@ -36,87 +37,68 @@ static bool execute(sqlite3 *db, const char *sql)
 	return sqlite3_exec(db, sql, NULL, NULL, NULL) == SQLITE_OK;
 }
 
-/* Installs the fence if it is missing. After a failure, closing the database rolls back. */
-static bool install_fence(sqlite3 *db)
+static bool exists(sqlite3 *db, const char *name)
 {
-	static const char query[] =
-		"SELECT sum(name = 'chubby_fence'),"
-		"  sum(name = 'fences') > sum(name = 'fences_forward') FROM sqlite_schema";
-	bool is_installed = false, must_migrate = false;
 	sqlite3_stmt *s;
+	bool is_there;
 
-	if (sqlite3_prepare_v2(db, query, -1, &s, NULL) != SQLITE_OK)
+	if (sqlite3_prepare_v2(db, "SELECT 1 FROM sqlite_schema WHERE name = ?1", -1, &s, NULL) !=
+	    SQLITE_OK)
 		return false;
-	if (sqlite3_step(s) == SQLITE_ROW) {
-		is_installed = sqlite3_column_int(s, 0) != 0;
-		must_migrate = sqlite3_column_int(s, 1) != 0;
-	}
-	if (sqlite3_finalize(s) != SQLITE_OK)
-		return false;
-	if (is_installed && !must_migrate)
-		return true;
-	if (!execute(db, "BEGIN IMMEDIATE") || !execute(db, sqlite_fence))
-		return false;
-	/* Running the script again gives the copied tokens to the aliases of their locks. */
-	if (must_migrate && (!execute(db, migration) || !execute(db, sqlite_fence)))
-		return false;
-	return execute(db, "COMMIT");
+	sqlite3_bind_text(s, 1, name, -1, SQLITE_STATIC);
+	is_there = sqlite3_step(s) == SQLITE_ROW;
+	sqlite3_finalize(s);
+	return is_there;
 }
 
 struct sqlite3 *fenced_open(const char *file)
 {
 	sqlite3 *db = NULL;
+	const bool is_open = sqlite3_open(file, &db) == SQLITE_OK &&
+			     sqlite3_busy_timeout(db, 5000) == SQLITE_OK && execute(db, schema);
 
-	if (sqlite3_open(file, &db) != SQLITE_OK || sqlite3_busy_timeout(db, 5000) != SQLITE_OK ||
-	    !install_fence(db) || !execute(db, schema)) {
+	if (is_open && !exists(db, "chubby_fence") && sqlite3_errcode(db) == SQLITE_OK)
+		fprintf(stderr, "%s has no fence: run `chubby fence install sqlite:%s`\n", file,
+			file);
+	else if (!is_open || sqlite3_errcode(db) != SQLITE_OK ||
+		 (exists(db, "fences") && !exists(db, "fences_forward") && !execute(db, migration)))
 		fprintf(stderr, "%s: %s\n", file, sqlite3_errmsg(db));
-		sqlite3_close(db);
-		return NULL;
-	}
-	return db;
+	else
+		return db;
+	sqlite3_close(db);
+	return NULL;
 }
 
-/* Carries out one statement with these values for ?1, ?2 and ?3. */
-static enum fenced_result run(sqlite3 *db, const char *sql, const char *name, uint64_t token,
-			      const char *value)
+static bool row_write(sqlite3 *db, const char *name, uint64_t token, const char *value)
 {
 	sqlite3_stmt *s;
-	int code;
 
-	if (sqlite3_prepare_v2(db, sql, -1, &s, NULL) != SQLITE_OK)
-		return FENCED_FAILED;
+	if (sqlite3_prepare_v2(db, write_sql, -1, &s, NULL) != SQLITE_OK)
+		return false;
 	sqlite3_bind_text(s, 1, name, -1, SQLITE_TRANSIENT);
 	sqlite3_bind_int64(s, 2, (sqlite3_int64)token);
-	if (value != NULL)
-		sqlite3_bind_text(s, 3, value, -1, SQLITE_TRANSIENT);
+	sqlite3_bind_text(s, 3, value, -1, SQLITE_TRANSIENT);
 	sqlite3_step(s);
-	code = sqlite3_finalize(s);
-	if (code == SQLITE_OK)
-		return FENCED_WRITTEN;
-	return code == SQLITE_CONSTRAINT ? FENCED_REFUSED : FENCED_FAILED;
+	return sqlite3_finalize(s) == SQLITE_OK;
 }
 
 enum fenced_result fenced_take(struct sqlite3 *db, const struct fence *f)
 {
-	return f->token != 0 ? run(db, fence_sql, f->lock, f->token, NULL) : FENCED_WRITTEN;
+	return fenced_write(db, f, NULL, NULL);
 }
 
 /* Compares and writes in one transaction, so that no larger token can come in between. */
 enum fenced_result fenced_write(struct sqlite3 *db, const struct fence *f, const char *name,
 				const char *value)
 {
-	enum fenced_result result;
+	const int code = sqlite3_exec(db, f->begin, NULL, NULL, NULL);
 
-	if (sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL) != SQLITE_OK)
-		return FENCED_FAILED;
-	result = fenced_take(db, f);
-	if (result == FENCED_WRITTEN)
-		result = run(db, write_sql, name, f->token, value);
-	if (result == FENCED_WRITTEN && sqlite3_exec(db, "COMMIT", NULL, NULL, NULL) != SQLITE_OK)
-		result = FENCED_FAILED;
-	if (result != FENCED_WRITTEN)
-		sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
-	return result;
+	if (code == SQLITE_OK && (name == NULL || row_write(db, name, f->token, value)) &&
+	    execute(db, "COMMIT"))
+		return FENCED_WRITTEN;
+	if (!sqlite3_get_autocommit(db))
+		execute(db, "ROLLBACK");
+	return code == SQLITE_CONSTRAINT ? FENCED_REFUSED : FENCED_FAILED;
 }
 
 bool fenced_read(struct sqlite3 *db, const char *name, char *ret_value, int size_bytes,

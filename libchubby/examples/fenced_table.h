@@ -19,14 +19,13 @@ enum fenced_result {
 	FENCED_FAILED = 1,  /* the database's own error, in sqlite3_errmsg() */
 };
 
-/* A lock and the token of its holder. With token 0 the rule does not apply, as in a storage
- * without fencing, for the demonstration. */
+/* One holder of a lock. */
 struct fence {
-	const char *lock; /* its fence name, which is the same however a holder spells the path */
-	uint64_t token;
+	const char *begin; /* begins a fenced transaction; see chubby_hold_fence_sql() */
+	uint64_t token;    /* is stored with each row, for display */
 };
 
-/* Opens the file, and creates the tables and the fence of `chubby fence install` if they are
+/* Opens a database in which `chubby fence install` has run, and creates the tables if they are
  * missing; NULL on failure. The caller closes it with sqlite3_close(). */
 struct sqlite3 *fenced_open(const char *file);
 

@@ -2,6 +2,7 @@
 #
 # A nightly job. Several machines start it, for safety's sake, and one at a time does it:
 #
+#   chubby fence install sqlite:results.db    # once
 #   chubby lock /ls/local/nightly -- libchubby/examples/nightly.sh results.db
 #
 # The lock alone does not make that safe. A machine that is suspended in the middle of the job

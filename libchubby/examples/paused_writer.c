@@ -3,13 +3,14 @@
  * that it holds the lock, is stopped for longer than its lease, and then writes without knowing
  * that it was stopped.
  *
+ *   chubby fence install sqlite:FILE
  *   paused_writer FILE NAME VALUE [--no-token] [--pause]
  *
  * With --pause it stops itself (SIGSTOP) between the check and the write, as a long garbage
  * collection or a suspended machine would; continue it with SIGCONT. With --no-token it writes
  * without fencing. Ends with 0 if it has written, and with 3 if the storage refused.
  */
-#include <chubby.h>
+#include <chubby_hold.h>
 #include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
@@ -18,7 +19,7 @@
 #include "fenced_table.h"
 
 #define PATH "/ls/local/fencing-demo"
-#define LEASE_MS 2000
+#define LEASE "2s"
 #define LOCK_DELAY_MS 500
 
 static int write_result(struct sqlite3 *db, char **argv, const struct fence *f, uint64_t token)
@@ -33,19 +34,20 @@ static int write_result(struct sqlite3 *db, char **argv, const struct fence *f, 
 	return (int)result;
 }
 
-static int work(char **argv, const struct chubby_lock *lock, bool use_token, bool pause_here)
+static int work(char **argv, struct chubby_hold *hold, bool use_token, bool pause_here)
 {
-	const struct fence f = {chubby_lock_fence_name(lock),
-				use_token ? chubby_lock_token(lock) : 0};
+	const struct fence f = {use_token ? chubby_hold_fence_sql(hold, CHUBBY_SQLITE)
+					  : "BEGIN IMMEDIATE",
+				use_token ? chubby_hold_token(hold) : 0};
 	struct sqlite3 *db = fenced_open(argv[1]);
 	int status = 1;
 
 	/* This comes before anything is read there. */
-	if (db != NULL && f.lock != NULL && fenced_take(db, &f) == FENCED_WRITTEN) {
+	if (db != NULL && fenced_take(db, &f) == FENCED_WRITTEN) {
 		/* The check is correct here, but says nothing about the time of the write below. */
-		if (chubby_lock_is_held(lock) && pause_here)
+		if (chubby_hold_is_held(hold) && pause_here)
 			raise(SIGSTOP);
-		status = write_result(db, argv, &f, chubby_lock_token(lock));
+		status = write_result(db, argv, &f, chubby_hold_token(hold));
 	}
 	sqlite3_close(db);
 	return status;
@@ -53,13 +55,14 @@ static int work(char **argv, const struct chubby_lock *lock, bool use_token, boo
 
 int main(int argc, char **argv)
 {
-	struct chubby_options options = chubby_options_default();
-	struct chubby_acquire_options acquire = chubby_acquire_options_default();
+	const struct chubby_hold_options options = {.lock_delay_ms = LOCK_DELAY_MS};
+	struct chubby_config *config;
+	struct chubby_client *client;
+	struct chubby_hold *hold = NULL;
 	struct chubby_error error;
-	struct chubby_lock *lock;
-	struct chubby *cell;
+	enum chubby_code code;
 	bool use_token = true, pause_here = false;
-	int status;
+	int status = 1;
 
 	for (int i = 4; i < argc; i++) {
 		use_token = use_token && strcmp(argv[i], "--no-token") != 0;
@@ -69,22 +72,21 @@ int main(int argc, char **argv)
 		fprintf(stderr, "usage: paused_writer FILE NAME VALUE [--no-token] [--pause]\n");
 		return 64;
 	}
-	options.lease_ms = LEASE_MS;
-	acquire.lock_delay_ms = LOCK_DELAY_MS;
-	if (chubby_connect(&options, &cell, &error) != CHUBBY_OK) {
+	config = chubby_config_new();
+	code = chubby_config_set(config, "lease", LEASE, &error);
+	client = chubby_client_new(config);
+	if (code == CHUBBY_OK)
+		code = chubby_hold_acquire(client, PATH, -1, &options, &hold, &error);
+	if (code == CHUBBY_OK) {
+		printf("%s: holds the lock, token %llu\n", argv[3],
+		       (unsigned long long)chubby_hold_token(hold));
+		fflush(stdout);
+		status = work(argv, hold, use_token, pause_here);
+	} else {
 		fprintf(stderr, "paused_writer: %s\n", error.message);
-		return 1;
 	}
-	if (chubby_lock(cell, PATH, &acquire, &lock, &error) != CHUBBY_OK) {
-		fprintf(stderr, "paused_writer: %s\n", error.message);
-		chubby_disconnect(cell);
-		return 1;
-	}
-	printf("%s: holds the lock, token %llu\n", argv[3],
-	       (unsigned long long)chubby_lock_token(lock));
-	fflush(stdout);
-	status = work(argv, lock, use_token, pause_here);
-	chubby_unlock(lock);
-	chubby_disconnect(cell);
+	chubby_hold_free(hold);
+	chubby_client_free(client);
+	chubby_config_free(config);
 	return status;
 }

@@ -33,6 +33,7 @@ class Contender(threading.Thread):
 
     def __init__(self, c, name, database):
         super().__init__(daemon=True)
+        c.chubby("fence", "install", f"sqlite:{database}")
         self.database = database
         self.environment = environment(c)
         self.over = threading.Event()

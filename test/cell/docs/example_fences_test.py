@@ -1,6 +1,5 @@
 """The examples that users copy share their tokens with the fence of `chubby fence install`."""
 import contextlib
-import json
 import os
 import re
 import sqlite3
@@ -15,6 +14,7 @@ from lib.cases import case
 SCRIPT = Path(cells.TOP, "deploy/fencing/sqlite.sql").read_text(encoding="utf-8")
 LOCK, ALIAS = "/ls/berlin/counter", "/ls/local/counter"
 INSTALLED = "INSERT INTO chubby_fence VALUES (?, ?)"
+FENCED_WRITE = f"{cells.BUILD}/libchubby/examples/fenced_write"
 LEGACY = ("INSERT INTO fences VALUES (?, ?) ON CONFLICT (lock) DO UPDATE "
           "SET token = excluded.token WHERE fences.token <= excluded.token")
 
@@ -23,8 +23,7 @@ def examples():
     """Yields a new database for each example, and a function that writes to it with a token."""
     page = Path(cells.TOP, "docs/any-language.md").read_text(encoding="utf-8")
     counter = re.search(r"(?ms)^```python\n(.*?)^```", page)[1]
-    for command in ([sys.executable, "-c", counter, "db"],
-                    [f"{cells.BUILD}/libchubby/examples/fenced_write", "db", "name", "value"]):
+    for command in [sys.executable, "-c", counter, "db"], [FENCED_WRITE, "db", "name", "value"]:
         with tempfile.TemporaryDirectory() as room, \
                 contextlib.closing(sqlite3.connect(f"{room}/db", isolation_level=None)) as db:
             def writes(token, command=command, room=room):
@@ -35,6 +34,8 @@ def examples():
                 assert r.returncode == 0 or re.search("refused|somebody else", r.stderr), r.stderr
                 return r.returncode == 0
 
+            if command[0] == FENCED_WRITE:
+                db.executescript(SCRIPT)
             yield db, writes
 
 
@@ -47,11 +48,13 @@ def passes(db, statement, token, lock=LOCK):
 
 
 @case
-def same_script():
-    """sqlite_fence.h has the statements of deploy/fencing/sqlite.sql"""
-    header = Path(cells.TOP, "libchubby/examples/sqlite_fence.h").read_text(encoding="utf-8")
-    copy = "".join(map(json.loads, re.findall(r'".*"', header)))
-    assert copy.split() == re.sub(r"--.*", "", SCRIPT).split(), "update sqlite_fence.h"
+def not_installed():
+    """the example in C writes nothing without the fence, and names the command that installs it"""
+    with tempfile.TemporaryDirectory() as room:
+        r = subprocess.run([FENCED_WRITE, "db", "name", "value"], cwd=room, capture_output=True,
+                           env={"CHUBBY_FENCE_NAME": LOCK, "CHUBBY_FENCING_TOKEN": "5"}, text=True,
+                           check=False)
+        assert r.returncode == 1 and "chubby fence install sqlite:db" in r.stderr, r
 
 
 @case

@@ -36,6 +36,7 @@ def dead_client():
     lock_delay = 3.0
     with cells.Cell(replicas=3) as c:
         database = os.path.join(c.data, "results.db")
+        c.chubby("fence", "install", f"sqlite:{database}")
         began = time.monotonic()
         holder = subprocess.Popen(
             [cells.CHUBBY, "lock", "/ls/local/job", "--lock-delay", f"{int(lock_delay)}s", "--",
