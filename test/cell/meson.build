@@ -22,6 +22,8 @@ foreach name, sources : {
   'forks': 'library/forks.c',
   'guest': ['library/guest.c', 'library/guest_ends.c', 'library/guest_locks.c',
     'library/guest_system.c'],
+  'fence_calls': ['fencing/files/calls.c', 'programs/want.c'],
+  'fence_counter': 'fencing/files/counter.c',
   'hold_orders': ['holds/orders.c', 'programs/want.c'],
   'holder': ['programs/holder.c', 'programs/history.c'],
   'reap_holder': ['reap/holders/holder.c', 'programs/want.c'],
@@ -77,7 +79,7 @@ cell_programs += {
 # Shims have no sanitizers: they are loaded into programs that have none, or their own, first.
 # stall_shim slows the disks of lib/gray.py; docs/testing.md says how to find races with it.
 foreach name, folder : {'clock_shim': 'programs', 'peer_name_shim': 'security',
-    'shelf_shim': 'storage', 'stall_shim': 'programs'}
+    'rename_shim': 'fencing/files', 'shelf_shim': 'storage', 'stall_shim': 'programs'}
   cell_programs += {name: shared_library(name, folder / name + '.c',
     override_options: ['b_sanitize=none'])}
 endforeach
@@ -170,11 +172,14 @@ cell_tests = [
   ['examples',         'cell',    240, 'examples'],
   ['failover',         'cell',    600, 'worker'],
   ['fence_backup',     'cell',    600, ''],
+  ['fence_calls',      'cell',    240, 'fence_calls examples'],
   ['fence_eviction',   'cell',    400, ''],
   ['fence_locks',      'cell',    120, ''],
   ['fence_names',      'nightly', 600, ''],
+  ['fence_nfs',        'nightly', 1200, 'fence_counter rename_shim'],
   ['fence_pauses',     'builds nightly', 1800, ''],
   ['fence_recipes',    'nightly', 1200, ''],
+  ['fence_sharing',    'cell',    600, 'fence_counter'],
   ['fence_urls',       'cell',    120, ''],
   ['fence_write',      'cell',    180, ''],
   ['fences',           'cell',    300, ''],
@@ -446,6 +451,7 @@ if get_option('b_sanitize') != 'none'
     ['checked-ephemeral',       'checked', 400, 'several', 'ephemeral two_handles crash'],
     ['checked-events',          'checked', 400, 'events', 'events'],
     ['checked-failover',        'checked', 400, 'worker', 'failover kill_masters kill_two --kills 4'],
+    ['checked-fence_calls',     'checked', 400, 'fence_calls', 'fence_calls files sqlite'],
     ['checked-gateway',         'checked', 400, '', 'gateway own_session_ends'],
     ['checked-gateway_tls',     'checked', 400, '', 'gateway_tls refusals new_files'],
     ['checked-hold_orders',     'checked', 400, 'hold_orders', 'hold_orders'],
