@@ -145,7 +145,9 @@ def faults_of(row, size, ours, theirs):
         yield f"{ours['dials']:.0f} connection attempts for each holder"
     if theirs and ours["lapses"] - theirs["lapses"] > 2 * ours["holders"] ** 0.5:
         yield f"{ours['lapses']} leases ran out, and {theirs['lapses']} with {BESIDE}"
-    if theirs and not theirs["lapses"] and ours["handshakes"] > 1.5 * theirs["handshakes"] + 2:
+    # Behind a round-robin balancer, chance decides how many attempts reach other replicas.
+    if (theirs and not theirs["lapses"] and row.balancer != "all" and
+            ours["handshakes"] > 1.5 * theirs["handshakes"] + 2):
         yield (f"{ours['handshakes']:.1f} handshakes for each holder, and "
                f"{theirs['handshakes']:.1f} with {BESIDE}")
 

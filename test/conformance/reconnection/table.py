@@ -158,7 +158,8 @@ TABLE = [
         Row("paused", paused(KEPT_S), Cost(1, 1)),
         *balanced(dropped(KEPT_S)),
     ]),
-    Round("lost", [
+    # At the edge of the guarantee, all holders need their handshakes within the same second.
+    Round("lost", is_heavy=MARGIN_S <= 0, rows=[
         Row("forgotten", dropped(ANY_S, Fate.FORGOTTEN), RECONNECTS, in_ci=""),
         Row("forgotten_busy", dropped(ANY_S, Fate.FORGOTTEN), RECONNECTS, **BUSY),
         Row("forgotten_far", dropped(5, Fate.FORGOTTEN), RECONNECTS, is_promised=False, **FAR),
