@@ -187,14 +187,26 @@ static int contents_store(struct access *a, struct fence_part *part)
 	return status;
 }
 
+/* The tool applies the umask to a new file even in a directory with a default ACL. */
+static void umask_apply(const struct fence_part *part)
+{
+	const mode_t mask = umask(0);
+
+	umask(mask);
+	if (!part->has_old)
+		(void)fchmod(part->fd, 0666 & ~mask);
+}
+
 static int file_write(struct access *a)
 {
 	struct fence_part part;
 	int status = fence_file_status(&a->fence, fence_part_init(&part, &a->fence));
 
 	remove_on_signal(part.path);
-	if (status == 0)
+	if (status == 0) {
+		umask_apply(&part);
 		status = contents_store(a, &part);
+	}
 	file_fence_unlock(&a->fence);
 	remove_on_signal(NULL);
 	fence_part_release(&part);

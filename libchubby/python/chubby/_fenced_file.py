@@ -180,9 +180,16 @@ class FencedFile:
             time.sleep(POLL_S)
 
     def _refresh_names(self) -> None:
-        """Opening the directory makes NFS check its cached names with the server."""
+        """Opening the directory makes NFS check its cached names with the server.
+
+        Linux skips that check for a path that ends with "/.", but never for "." alone.
+        """
         with contextlib.suppress(OSError):
-            os.close(os.open(os.path.dirname(self.path), os.O_RDONLY | os.O_DIRECTORY))
+            place = os.open(os.path.dirname(self.path), os.O_PATH | os.O_DIRECTORY)
+            try:
+                os.close(os.open(".", os.O_RDONLY | os.O_DIRECTORY, dir_fd=place))
+            finally:
+                os.close(place)
 
     def _raise_to(self, fd: int, token: int, name: str | None, is_network: bool) -> bool:
         """Returns whether the token is new."""

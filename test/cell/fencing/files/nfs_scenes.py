@@ -48,9 +48,16 @@ def fresh_reads():
         run(who, "read", a, 1, status=2)
         run(who, "write", b, 2, "two")
         assert run(who, "read", a, 3) == ("two", ""), cases.violated((kind, who))
-        with open(b, "rb"):
-            run(who, "write", b, 4, "four")
-            assert run(who, "read", a.name, 5, cwd=a.parent)[0] == "four", cases.violated(who)
+        tokens = itertools.count(4)
+        for path in a, "state", "./state", f"{a.parent}/./state":
+            token = next(tokens)
+            for _ in range(2):  # This fills the client's caches.
+                run(who, "read", path, token, cwd=a.parent)
+                a.parent.stat()
+            with open(b, "rb"):
+                run(who, "write", b, token := next(tokens), token)
+                assert run(who, "read", path, next(tokens), cwd=a.parent)[0] == str(token), \
+                    cases.violated((kind, who, path))
 
 
 def warnings():
