@@ -203,14 +203,12 @@ def dumps(s):
     source, whole, both, public = written(s), s.database(), s.database(), s.database()
     run(block("pg_dump"), s.room, SOURCE_URL=source.url(), TARGET_URL=whole.url())
     assert_complete(whole)
-    for target in both, public:
-        target.run("DROP SCHEMA public")  # A dump of that schema creates it.
     dump(s, source.url(), f"{inline('--schema=public')} {inline('--schema=chubby')}")
-    restore(both)
+    restore(both, inline("--clean"))
     assert_complete(both)
     dump(s, source.url(), inline("--schema=public"))
     public.install()
-    restore(public)
+    restore(public, inline("--clean"))
     assert_lacks_token(public)
 
 

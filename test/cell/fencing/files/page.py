@@ -16,7 +16,8 @@ def compiled(name, room):
     libpq = name == "postgresql" and subprocess.check_output(
         ["pkg-config", "--cflags", "--libs", "libpq"], text=True).split()
     program = f"{room}/{name}-counter"
-    subprocess.run(["cc", "-O2", "-Wall", "-Werror", f"-I{TOP}/libchubby", "-o", program, *sources,
-                    f"-L{BUILD}/libchubby", f"-Wl,-rpath,{BUILD}/libchubby", "-lchubby",
-                    *(libpq or [])], check=True)
+    for compiler in ["c++", "-xc++"], ["cc", "-std=c11"]:
+        subprocess.run([*compiler, "-O2", "-Wall", "-Werror", f"-I{TOP}/libchubby", "-o", program,
+                        *sources, f"-L{BUILD}/libchubby", f"-Wl,-rpath,{BUILD}/libchubby",
+                        "-lchubby", *(libpq or [])], check=True)
     return program

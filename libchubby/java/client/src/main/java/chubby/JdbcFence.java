@@ -229,7 +229,8 @@ public final class JdbcFence {
     private static void requireTransaction(Connection db) throws SQLException {
         if (db.getAutoCommit()) {
             throw new SQLException("the fence guards nothing outside a transaction: call "
-                    + "setAutoCommit(false) first", "CHF02");
+                    + "setAutoCommit(false) first, or pass the connection of your framework's "
+                    + "transaction", "CHF02");
         }
     }
 }
