@@ -248,8 +248,8 @@ static enum error lock_await(struct file_fence *f, int64_t wait_ms)
 }
 
 /* NFS refreshes the locked file, but would go on using its cached answer to which file has the name
- * FILE. Opening the directory makes it check that with the server. Linux skips that check for a path
- * that ends with "/.", but never for "." alone. */
+ * FILE. Opening the directory makes it check that with the server. Linux skips that check for a
+ * path that ends with "/.", but never for "." alone. */
 static void names_refresh(const struct file_fence *f)
 {
 	const int place = open(f->directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
