@@ -182,7 +182,8 @@ function drawTree({rows, arrows, sentences, dead}) {
 function describePossible({length, links}) {
 	const paths = links.map(pathOf).filter(Boolean), more = length - paths.length;
 	return make("li", plain(`${who(links[0])} both holds and waits for `
-		+ `${new Intl.ListFormat("en").format(more > 0 ? [...paths, `${number(more)} more`] : paths)}.`));
+		+ `${new Intl.ListFormat("en").format(more > 0 ? [...paths, `${number(more)} more`] : paths)}.`
+		+ (length === 1 ? " Its second shared request is queued behind a writer, which waits for its hold." : "")));
 }
 
 function waitsVerdict({circles, circle_count: count}) {

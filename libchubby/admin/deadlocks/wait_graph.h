@@ -91,7 +91,8 @@ void wait_graph_confirm(struct wait_graph *g, const struct wait_graph *earlier);
  * through its first session, which is a holder where that is possible. Call it once. */
 void wait_graph_find_cycles(struct wait_graph *g);
 /* Finds the sessions that both hold and await at least two locks, whose threads may therefore be
- * deadlocked. Each link of such a cycle is one of those locks. Call it once, after the above. */
+ * deadlocked. Each link of such a cycle is one of those locks. A cycle with one link is a lock that
+ * the session holds and awaits in shared mode. Call it once, after the above. */
 void wait_graph_find_own_cycles(struct wait_graph *g);
 
 #endif

@@ -27,6 +27,12 @@ import sys, chubby
 with chubby.Client() as client, client.lock(sys.argv[1]):
     client.semaphore(sys.argv[2], 2).acquire()
 """
+READS_TWICE = """
+import sys, chubby
+with chubby.Client() as client, client.lock(sys.argv[1], shared=True):
+    input()
+    client.lock(sys.argv[1], shared=True, refuse_deadlock=True).acquire()
+"""
 HOSTILE = '"]; x -> y \\N &lt;<b>\x1b[2J\\'
 
 
@@ -116,6 +122,24 @@ def nested() -> None:
             assert [link["pid"] for link in links[::2]] == [p.pid for p in both], links
             assert c.chubby("locks", "--graph").stdout.count("in a deadlock") == 4
             assert "runs" in "".join(drawn(c).itertext())
+
+
+@case
+def nested_shared() -> None:
+    """a shared lock that is requested again behind a writer is a possible deadlock"""
+    cells.needs_plain_build("Python cannot load")
+    with one_replica() as (c, connection), commands(c) as start:
+        reader = start(A, script=READS_TWICE)
+        await_parties(c, A, 1)
+        acquire(raw.User(connection), A)
+        assert ask(c, "deadlocks")["possible_deadlocks"] == []
+        print(file=reader.stdin, flush=True)
+        await_parties(c, A, 3)
+        found = ask(c, "deadlocks")
+        (link,), = (cycle["sessions"] for cycle in found["possible_deadlocks"])
+        assert (found["deadlocks"], link["pid"], link["path"]) == ([], reader.pid, A), found
+        said = " ".join(c.chubby("deadlocks").stdout.split())
+        assert "possible deadlock" in said and A in said and "behind a writer" in said, said
 
 
 @case

@@ -210,12 +210,46 @@ static void second_listing(void **state)
 	}
 }
 
+/* Session 1 holds the lock, session 2 waits to write, and `second` waits behind it. */
+static uint32_t own_cycles_with(uint64_t second, enum wire_lock_mode held,
+				enum wire_lock_mode wanted)
+{
+	struct wire_lock_party parties[] = {party(1, 0), party(2, 1), party(second, 2),
+					    party(second, 3)};
+	const struct wire_lock_status l = lock(parties, 1, 4);
+	struct wait_graph g;
+	uint32_t count;
+
+	parties[0].mode = held;
+	parties[2].mode = parties[3].mode = wanted;
+	wait_graph_init(&g, &l, 1);
+	wait_graph_find_cycles(&g);
+	wait_graph_find_own_cycles(&g);
+	assert_int_equal(g.cycle_count, 0);
+	count = g.own_cycle_count;
+	assert_true(count == 0 ||
+		    (g.own_cycles[0].length == 1 && g.own_cycles[0].links[0].waiter == 2 &&
+		     g.own_cycles[0].links[0].blocker == 0));
+	wait_graph_release(&g);
+	return count;
+}
+
+/* Threads that take turns with one lock are no possible deadlock, but a nested shared lock is. */
+static void nested_shared_lock(void **state)
+{
+	assert_int_equal(own_cycles_with(1, WIRE_LOCK_SHARED, WIRE_LOCK_SHARED), 1);
+	assert_int_equal(own_cycles_with(3, WIRE_LOCK_SHARED, WIRE_LOCK_SHARED), 0);
+	assert_int_equal(own_cycles_with(1, WIRE_LOCK_SHARED, WIRE_LOCK_EXCLUSIVE), 0);
+	assert_int_equal(own_cycles_with(1, WIRE_LOCK_EXCLUSIVE, WIRE_LOCK_SHARED), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(random_graphs),
 		cmocka_unit_test(long_queue),
 		cmocka_unit_test(second_listing),
+		cmocka_unit_test(nested_shared_lock),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
