@@ -64,6 +64,7 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'claim_calls': ['fresh', 'named', 'fenced', 'repeats', 'leaves'],
     'claim_stamps': ['compares', 'bound', 'floors', 'early', 'streams', 'passes', 'alone',
       'yields', 'repeats', 'turns', 'bars', 'inherits'],
+    'claim_deletion': ['proves', 'remembers', 'releases', 'revocations', 'stays'],
     'claim_absence': ['continues', 'rechecks', 'recalls', 'expects', 'returns', 'inherits'],
     'claim_queue': ['skips', 'spares', 'rechecks', 'compares', 'numbered'],
     'reap': ['empties', 'inherits', 'leases', 'compares', 'removes', 'confirms', 'proves',
