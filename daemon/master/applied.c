@@ -248,6 +248,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 		batch_decided(&m->batches, e);
 		m->reaping -= e->kind == ENTRY_NODE_REAP && m->reaping > 0;
 	}
+	claim_entry_seen(m, e, &outcome->result);
 	/* A session must be known before its creation is answered. All other calls are answered
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
 	c = e->origin_epoch.n == m->epoch.n ? call_pending(&m->calls, e->origin_number) : NULL;

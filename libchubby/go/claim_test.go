@@ -28,20 +28,13 @@ func TestClaims(t *testing.T) {
 	is(t, a.Close(), nil)
 	is(t, <-result, chubby.ErrClosed)
 	equal(t, must(b.Release(ctx, path, claim.ID())), true)
+	lock := must(b.TryLock(ctx, path))
 
-	// A wait continues if its node is deleted during a request. Between two requests, the cell
-	// cannot distinguish the deletion from a release.
-	eventually(t, "a wait that outlasts its node", func() bool {
-		lock := must(b.TryLock(ctx, path))
-		go func() { result <- failure(b.Claim(ctx, path, time.Hour, chubby.Owner("patient"))) }()
-		awaitWaiter(t, cell, "patient")
-		is(t, b.Delete(ctx, lock.Path()), nil)
-		err := <-result
-		if err != nil && !strings.Contains(err.Error(), "released or revoked") {
-			t.Fatal(err)
-		}
-		return err == nil
-	})
+	// A wait continues after its node is deleted.
+	go func() { result <- failure(b.Claim(ctx, path, time.Hour, chubby.Owner("patient"))) }()
+	awaitWaiter(t, cell, "patient")
+	is(t, b.Delete(ctx, lock.Path()), nil)
+	is(t, <-result, nil)
 
 	old := &relay{onRequest: func(request *pb.ClientEnvelope) *pb.Error {
 		if request.GetClaim() == nil {

@@ -127,6 +127,7 @@ struct open_call {
 			int64_t held_until_ns;     /* on the session clock */
 			int64_t life_ms;
 			uint64_t place;
+			uint64_t key;            /* claim_stamp_key() */
 			struct wire_stamp stamp; /* as of its acceptance */
 			bool is_last;            /* the caller's wait ends with this call */
 			bool is_left;            /* the caller has stopped waiting already */

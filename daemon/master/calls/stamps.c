@@ -8,15 +8,17 @@
 #define NS_PER_COUNT 1000
 #define PAUSE_SLACK_NS (100 * NS_PER_MS)
 
-/* Two claims with the same key share a record, which can only cause a needless refusal. */
+/* Two claims with the same key share a record, which can cause a needless refusal, or let a waiter
+ * join the queue again as if its position had expired. */
 struct claim_stamp_record {
 	uint64_t key, count;
 	uint64_t barrier; /* Only extensions were accepted after this count. */
 	uint64_t turn;    /* Only extensions and repeated claims were accepted after this one. */
 	struct stream_id stream;
-	uint64_t paused_until : 62; /* the count until which no extension is accepted */
+	uint64_t paused_until : 60; /* the count until which no extension is accepted */
 	bool pauses_claims : 1;     /* Neither is a claim. */
 	bool is_claimed : 1;        /* No release has followed the latest claim. */
+	unsigned fate : 2;          /* an enum claim_fate */
 };
 
 /* The oldest record is replaced, so its count is at least that of every forgotten one. */
@@ -24,7 +26,7 @@ struct claim_stamp_set {
 	struct claim_stamp_record ways[CLAIM_STAMP_WAYS];
 };
 
-static uint64_t key_of(const struct claim_change *claim)
+uint64_t claim_stamp_key(const struct claim_change *claim)
 {
 	const struct bytes parts[] = {claim->path, claim->principal, claim->realm, claim->id};
 	uint64_t key = 0;
@@ -48,13 +50,17 @@ static struct claim_stamp_record *record_for(const struct claim_stamps *s, uint6
 	return oldest;
 }
 
-static struct claim_stamp_record *record_of(const struct claim_stamps *s,
-					    const struct claim_change *claim)
+static struct claim_stamp_record *record_find(const struct claim_stamps *s, uint64_t key)
 {
-	const uint64_t key = key_of(claim);
 	struct claim_stamp_record *r = s->sets != NULL ? record_for(s, key) : NULL;
 
 	return r != NULL && r->key == key ? r : NULL;
+}
+
+static struct claim_stamp_record *record_of(const struct claim_stamps *s,
+					    const struct claim_change *claim)
+{
+	return record_find(s, claim_stamp_key(claim));
 }
 
 void claim_stamps_reset(struct claim_stamps *s, struct epoch epoch)
@@ -77,7 +83,7 @@ struct wire_stamp claim_stamp_now(const struct claim_stamps *s)
 bool claim_stamp_is_current(const struct claim_stamps *s, const struct claim_change *claim,
 			    struct stream_id stream, struct wire_stamp stamp)
 {
-	const uint64_t key = key_of(claim);
+	const uint64_t key = claim_stamp_key(claim);
 	const struct claim_stamp_record *r = s->sets != NULL ? record_for(s, key) : NULL;
 
 	if (!stamp.present)
@@ -143,7 +149,7 @@ bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_chan
 void claim_stamps_note(struct claim_stamps *s, enum entry_kind kind,
 		       const struct claim_change *claim, struct stream_id stream)
 {
-	const uint64_t key = key_of(claim);
+	const uint64_t key = claim_stamp_key(claim);
 	struct claim_stamp_record *r;
 
 	if (s->sets == NULL)
@@ -161,4 +167,19 @@ void claim_stamps_note(struct claim_stamps *s, enum entry_kind kind,
 	if (kind == ENTRY_UNCLAIM || !r->is_claimed)
 		r->turn = r->count;
 	r->is_claimed = kind == ENTRY_CLAIM;
+}
+
+void claim_fate_note(struct claim_stamps *s, uint64_t key, enum claim_fate fate)
+{
+	struct claim_stamp_record *r = record_find(s, key);
+
+	if (r != NULL && (fate != CLAIM_FATE_DELETED || r->fate == CLAIM_FATE_QUEUED))
+		r->fate = fate & 3;
+}
+
+enum claim_fate claim_fate(const struct claim_stamps *s, uint64_t key)
+{
+	const struct claim_stamp_record *r = record_find(s, key);
+
+	return r != NULL ? (enum claim_fate)r->fate : CLAIM_FATE_UNKNOWN;
 }

@@ -15,8 +15,13 @@
  * again. Repeated claims pause only for a release: they would otherwise keep pausing each other.
  * The count keeps up with the clock, and so shows a stamp's age.
  *
+ * A record also has the claim's fate. A request that continues a wait and finds no claim may join
+ * the queue again only if the fate proves that a deletion has ended the claim, and that no release
+ * has followed. test/model/claim_deletion.c is the model of that rule.
+ *
  * Nothing is replicated, because a stamp is valid only in its epoch. The table has a fixed size,
- * and a forgotten record costs at most one more round trip. test/model/claim_stamps.c is the model.
+ * and a forgotten record costs one more round trip, or that proof. test/model/claim_stamps.c is the
+ * model of the stamps.
  */
 #ifndef CHUBBY_MASTER_CLAIM_STAMPS_H
 #define CHUBBY_MASTER_CLAIM_STAMPS_H
@@ -27,6 +32,14 @@
 #define CLAIM_STAMP_WAYS 4
 /* This must exceed the round-trip time of any client. */
 #define CLAIM_STAMP_RECENT_NS (2 * NS_PER_S)
+
+/* What the log has last done to a claim. */
+enum claim_fate {
+	CLAIM_FATE_UNKNOWN,
+	CLAIM_FATE_QUEUED,
+	CLAIM_FATE_DELETED, /* It has ended in the queue of a deleted node. */
+	CLAIM_FATE_OTHER,   /* It was granted, released or revoked, or has expired. */
+};
 
 struct claim_stamps {
 	struct epoch epoch;
@@ -59,5 +72,12 @@ bool claim_stamp_is_latest(const struct claim_stamps *s, const struct claim_chan
 /* Notes an accepted request, with or without a stamp. */
 void claim_stamps_note(struct claim_stamps *s, enum entry_kind kind,
 		       const struct claim_change *claim, struct stream_id stream);
+
+/* Identifies the claim for the next two functions, also after it has ended. */
+uint64_t claim_stamp_key(const struct claim_change *claim);
+/* Call this in the order of the log. Only a queued claim becomes CLAIM_FATE_DELETED: a large
+ * deletion ends its waiters in later batches, and a release may come in between. */
+void claim_fate_note(struct claim_stamps *s, uint64_t key, enum claim_fate fate);
+enum claim_fate claim_fate(const struct claim_stamps *s, uint64_t key);
 
 #endif

@@ -36,6 +36,7 @@ struct claim_expiry {
 /* The caller of an uncollected claim. Times are on the session clock. */
 struct claim_waiter {
 	uint64_t claim;          /* key: its session number */
+	uint64_t stamp_key;      /* claim_stamp_key() */
 	struct open_call *calls; /* the list of its held calls */
 	uint32_t call_count;
 	int64_t left_ns;     /* when its last call ended; TIME_NEVER: it has a call */
@@ -68,7 +69,7 @@ void unclaim_request(struct master *m, struct inbound *in);
 void claim_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES]);
 
 /* ---- replies.c */
-extern const char claim_no_directory[], claim_was_released[];
+extern const char claim_no_directory[], claim_was_released[], claim_was_deleted[];
 /* Describes the claim's remaining time, without a grant. The claim may have ended. */
 struct reply claim_reply(const struct master *m, const struct moment *at, const struct open_call *c,
 			 struct session_id claim);
@@ -89,6 +90,8 @@ struct claim_waiter *claim_waiter_find(const struct claim_waiters *all, struct s
  * held or answered. */
 bool claim_call_queued(struct master *m, const struct moment *at, struct open_call *c,
 		       const struct result *r);
+/* Takes any applied entry, before its call is answered. */
+void claim_entry_seen(struct master *m, const struct entry *e, const struct result *r);
 /* Takes a lock effect of a claim. Its held calls are answered in the next tick. */
 void claim_effect_seen(struct master *m, const struct effect *e);
 void claim_call_answer(struct master *m, const struct moment *at, struct open_call *c);

@@ -5,6 +5,7 @@
 const char claim_no_directory[] =
 	"the lock's directory does not exist: create it with `chubby mkdir -p`";
 const char claim_was_released[] = "the claim was released or revoked while it was waiting";
+const char claim_was_deleted[] = "the lock's node was deleted while the claim was waiting";
 
 /* A place is the earliest reading of the claim clock at which the claim can expire. That is sooner
  * if the next request collects a grant for a short life. Before CELL_FORMAT_ABSENCE, a waiter can
@@ -79,6 +80,21 @@ static const char *limit_text(const struct cell *cell)
 	       "later";
 }
 
+/* Answers a request that continues a wait, and whose claim has ended before it could expire. */
+static void refuse_ended(struct master *m, const struct open_call *c)
+{
+	const enum claim_fate fate = claim_fate(&m->claims.stamps, c->claim.key);
+
+	if (fate == CLAIM_FATE_DELETED)
+		reply_error(m, c->call, c->kind, ERROR_HANDLE_STALE, claim_was_deleted);
+	else
+		reply_error(m, c->call, c->kind, ERROR_CANCELLED,
+			    fate == CLAIM_FATE_OTHER
+				    ? claim_was_released
+				    : "the claim was released or revoked while it was waiting, or "
+				      "the lock's node was deleted");
+}
+
 static void refuse(struct master *m, const struct open_call *c, enum error error)
 {
 	const char *why = NULL;
@@ -86,9 +102,8 @@ static void refuse(struct master *m, const struct open_call *c, enum error error
 	switch (error) {
 	case ERROR_HANDLE_STALE:
 		if (place_is_valid(m, c->claim.place)) {
-			error = ERROR_CANCELLED;
-			why = claim_was_released;
-			break;
+			refuse_ended(m, c);
+			return;
 		}
 		if (c->claim.place != 0) {
 			error = ERROR_LOCK_LOST;

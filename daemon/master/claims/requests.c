@@ -158,6 +158,7 @@ static void draft_propose(struct master *m, struct inbound *in, struct draft *d)
 				 time_earlier(asked->wait_ns, WIRE_CLAIM_WAIT_MAX_NS);
 	c->claim.life_ms = d->entry.claim.life_ms;
 	c->claim.place = asked->place;
+	c->claim.key = claim_stamp_key(&d->entry.claim);
 	c->claim.stamp = claim_stamp_now(&m->claims.stamps);
 	c->claim.is_last = asked->wait_ns > 0 && asked->wait_ns < WIRE_CLAIM_WAIT_MAX_NS;
 	c->claim.is_stamped = asked->stamp.present;

@@ -147,6 +147,7 @@ bool claim_call_queued(struct master *m, const struct moment *at, struct open_ca
 		return false;
 	}
 	w = waiter_ensure(m, r);
+	w->stamp_key = c->claim.key;
 	w->expected_ns = 0;
 	c->claim.session = r->session;
 	queued = claim_reply(m, at, c, r->session);
@@ -180,6 +181,13 @@ bool claim_call_queued(struct master *m, const struct moment *at, struct open_ca
 	return true;
 }
 
+void claim_entry_seen(struct master *m, const struct entry *e, const struct result *r)
+{
+	if (entry_is_of_claims(e) && e->kind != ENTRY_CLAIM_CLOCK && r->error == ERROR_OK)
+		claim_fate_note(&m->claims.stamps, claim_stamp_key(&e->claim),
+				r->ticket.n != 0 ? CLAIM_FATE_QUEUED : CLAIM_FATE_OTHER);
+}
+
 void claim_effect_seen(struct master *m, const struct effect *e)
 {
 	struct claim_waiter *w = claim_waiter_find(&m->claims.waiters, e->session);
@@ -199,8 +207,11 @@ void claim_effect_seen(struct master *m, const struct effect *e)
 	for (struct open_call *c = w->calls; c != NULL; c = c->next_held)
 		c->outcome = outcome;
 	claim_calls_wake(m, w);
-	if (has_ended)
-		waiter_review(m, w);
+	if (!has_ended)
+		return;
+	claim_fate_note(&m->claims.stamps, w->stamp_key,
+			outcome == ERROR_HANDLE_STALE ? CLAIM_FATE_DELETED : CLAIM_FATE_OTHER);
+	waiter_review(m, w);
 }
 
 void claim_call_answer(struct master *m, const struct moment *at, struct open_call *c)
@@ -212,9 +223,8 @@ void claim_call_answer(struct master *m, const struct moment *at, struct open_ca
 			      &queued);
 	else
 		reply_error(m, c->call, c->kind, c->outcome,
-			    c->outcome == ERROR_HANDLE_STALE
-				    ? "the lock's node was deleted while the claim was waiting"
-				    : claim_was_released);
+			    c->outcome == ERROR_HANDLE_STALE ? claim_was_deleted
+							     : claim_was_released);
 	claim_waiters_remove(m, c);
 	call_done(m, c);
 }

@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import signal
 import subprocess
 import time
 
@@ -78,6 +79,28 @@ def commands():
             c.chubby(*claim(name, "--shared", "--ephemeral", path=key))
         assert release(c, "a", key) and release(c, "b", key)
         cells.wait_for("the node to go", lambda: "key" not in c.chubby("ls", "/ls/local").stdout)
+
+
+@case
+def deleted_node():
+    """a waiter whose node is deleted between two requests goes on, unless it is released too"""
+    with cells.Cell(replicas=1) as c:
+        c.chubby(*claim("holder"))
+        waiters = [queued(c, name) for name in ("kept", "before", "after")]
+        for p in waiters:
+            p.send_signal(signal.SIGSTOP)
+        # The master ends the held calls, and then passes over the silent waiters.
+        began = time.monotonic()
+        assert release(c, "holder") and release(c, "before")
+        cells.wait_for("the deletion", lambda: c.chubby("rm", PATH, check=False).returncode == 0)
+        assert not release(c, "after")
+        for p in waiters:
+            p.send_signal(signal.SIGCONT)
+        for p in waiters[1:]:
+            said = p.communicate(timeout=60)[1]
+            cases.assert_if_in_time(p.returncode == 75 and "released or revoked" in said,
+                                    time.monotonic() - began, 9, said)
+        assert token_of(waiters[0]) > 0
 
 
 @case

@@ -265,6 +265,8 @@ struct app_op *sim_app_ask(struct sim_app *a, uint32_t node, enum app_verb verb)
 		return sim_app_op(a, node, verb, MESSAGE_ACQUIRE);
 	case VERB_RELEASE:
 		return ask_release(a, node);
+	case VERB_DELETE:
+		return ask_delete(a, node);
 	case VERB_CHECK:
 		return ask_check(a, node);
 	case VERB_GET:

@@ -1,4 +1,4 @@
-/* Follows each claim through the log, and checks the invariants C1 to C7 of claims.h. */
+/* Follows each claim through the log, and checks the invariants C1 to C8 of claims.h. */
 #include "claims/claims.h"
 
 #include <inttypes.h>
@@ -101,6 +101,23 @@ void claim_wanted(struct world *w, const struct claim_job *j)
 	}
 }
 
+void claim_asked(struct world *w, struct claim_job *j, uint64_t place)
+{
+	if (place == 0 && j->place > (uint64_t)w->claims->clock_ms && !j->may_join)
+		violated(w, &j->name, "C8: a released or revoked claim joins the queue again");
+	j->place = place;
+	j->may_join = false;
+}
+
+/* Follows the requests about the claim of a job. */
+static void fate_follow(struct claim_job *j, const struct entry *e, const struct result *result)
+{
+	if (result->error == ERROR_OK)
+		j->was_ended = e->kind == ENTRY_UNCLAIM;
+	if (result->error == ERROR_HANDLE_STALE && e->claim.pid == CLAIM_CONTINUES_PID)
+		j->may_join = !j->was_ended;
+}
+
 /* Returns whether nothing has delayed requests or their answers for a while. */
 static bool is_undisturbed(struct world *w)
 {
@@ -161,6 +178,7 @@ static void renewed(struct world *w, struct claim_record *r, const struct entry 
 		violated(w, &r->name, "C2: a request shortens a claim");
 	if (deadline_ms > r->deadline_ms && deadline_ms > e->claim.clock_ms + life_ms)
 		violated(w, &r->name, "C3: a claim gets more time than it is due");
+	r->instance = result->instance;
 	r->is_collected = holds;
 	r->deadline_ms = deadline_ms;
 	r->due_ns = time_later(r->due_ns, w->claims->healthy_ns + life_ms * LONGEST_MS_NS);
@@ -175,6 +193,8 @@ static void request_applied(struct world *w, const struct entry *e, const struct
 	sim_trace(w, "job %u, id %s, %s: reading %" PRId64 ", deadline %" PRIu64 ", token %" PRIu64,
 		  name.job, name.id, name.path, e->claim.clock_ms, result->generation,
 		  result->token.n);
+	if (names_equal(&w->claims->jobs[name.job].name, &name))
+		fate_follow(&w->claims->jobs[name.job], e, result);
 	if (e->kind == ENTRY_UNCLAIM) {
 		if (result->session.n != (r != NULL ? r->session.n : 0))
 			violated(w, &name, "C2: a release does not end exactly its own claim");
@@ -257,6 +277,15 @@ static void state_compare(struct world *w, const struct cell *c, const struct en
 		const struct node *n;
 
 		if (s == NULL) {
+			struct claim_job *j = &w->claims->jobs[r->name.job];
+			const bool is_deleted = r->node_is_deleted ||
+						(e->kind != ENTRY_UNCLAIM &&
+						 cell_node(c, r->instance) == NULL);
+
+			if (names_equal(&j->name, &r->name)) {
+				j->may_join = j->may_join || is_deleted;
+				j->was_ended = j->was_ended || !is_deleted;
+			}
 			*link = r->next;
 			ended(w, r, e);
 			continue;
@@ -332,6 +361,7 @@ void sim_claims_applied(struct world *w, const struct cell *c, const struct entr
 	if (k == NULL)
 		return;
 	k->created.n = 0;
+	k->clock_ms = cell_meta(c)->claim_clock_ms;
 	k->passes_over = cell_meta(c)->format >= CELL_FORMAT_ABSENCE;
 	if (e->kind == ENTRY_EPOCH) {
 		k->skips_missed = 0;

@@ -109,6 +109,11 @@ void sim_claims_sent(struct world *w, const struct sim_app *a, const struct requ
 		return;
 	if (r->claim.wait_ns > 0 && r->claim.place == 0)
 		sim_fail(w, "C6: a%u continues a wait without saying so", a->index);
+	for (struct claim_job *j = w->claims->jobs; j < w->claims->jobs + CLAIM_JOBS; j++) {
+		if (r->kind == MESSAGE_CLAIM && j->app == a &&
+		    bytes_equal(r->claim.realm, claim_realm(j->name.job)))
+			claim_asked(w, j, r->claim.place);
+	}
 	if (r->claim.stamp.present && rng_below(&w->claims->rng, 4) == 0)
 		claim_send_later(w, a->index, *r);
 }

@@ -22,6 +22,8 @@
  *       request that continues a wait is marked as such, and never creates a claim.
  *   C7  While the cell is healthy, a waiting job is not passed over, and the lock does not wait
  *       long for a job that has stopped waiting. A collected grant is never taken back.
+ *   C8  A waiting call joins the queue again only if its position may have expired, or if its node
+ *       was deleted and the master has seen no release or revocation before it answered.
  *
  * The checks of ordinary locks also cover claims: FIFO order, tokens, history, events and caches.
  */
@@ -59,6 +61,7 @@ static inline bool claim_is_supervised(const struct claim_name *name)
 struct claim_record {
 	struct claim_name name;
 	struct session_id session;
+	uint64_t instance;
 	struct grant grant; /* zero while it waits */
 	uint64_t token;
 	bool is_collected, was_revoked;
@@ -83,6 +86,9 @@ struct claim_job {
 	uint32_t app_life;
 	uint64_t call;
 	int64_t sent_ns, life_ns, wait_ns;
+	uint64_t place; /* of its latest request */
+	bool was_ended; /* A release or revocation has followed its latest successful request. */
+	bool may_join;  /* The answer to its latest request may tell of a deletion. */
 };
 
 /* A claim in the form that the checks of ordinary locks understand. */
@@ -109,6 +115,7 @@ struct sim_claims {
 	struct session_id created;           /* the claim that the latest entry created */
 	/* The time for which the claim clock must have run, as of `probed_ns`. */
 	int64_t healthy_ns, probed_ns;
+	int64_t clock_ms;      /* the claim clock in the canon */
 	int64_t tick_ms;       /* the reading in the latest entry that only advanced the clock */
 	int64_t mark_ms;       /* likewise for the entries that mark lock-delays */
 	uint32_t empty_ticks;  /* such entries since the last claim ended */
@@ -160,6 +167,8 @@ void claim_promise(struct world *w, const struct claim_job *j, const struct wire
 /* Note that the job was told of its release, and that it asks for the lock. */
 void claim_released(struct world *w, const struct claim_job *j);
 void claim_wanted(struct world *w, const struct claim_job *j);
+/* Takes a Claim request of the job's open call. */
+void claim_asked(struct world *w, struct claim_job *j, uint64_t place);
 /* Notes that the job no longer relies on its claim. */
 void claim_waive(struct world *w, const struct claim_job *j);
 

@@ -123,6 +123,7 @@ static void call(struct world *w, struct claim_job *j, struct sim_app *a)
 	j->sent_ns = w->now_ns;
 	j->life_ns = r.claim.life_ns;
 	j->wait_ns = r.claim.wait_ns;
+	j->place = 0;
 	j->call = session_call(a->session, now_ns, &asked);
 	sim_app_carry_out(w, a);
 }

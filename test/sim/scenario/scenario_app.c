@@ -141,6 +141,26 @@ static bool claim(struct sim_scenario *s, struct sim_app *a, struct words *t)
 	return true;
 }
 
+/* Handles "a1 unclaimed" and "a1 revoked": another process ends the claim of the app's job. */
+static bool claim_end(struct sim_scenario *s, const struct sim_app *a, bool is_revoked)
+{
+	struct world *w = s->world;
+	const struct claim_job *j = w->claims != NULL ? &w->claims->jobs[a->index % CLAIM_JOBS]
+						      : NULL;
+	struct request r = {.kind = MESSAGE_UNCLAIM};
+
+	if (j == NULL || j->app != a)
+		return false;
+	r.claim = (struct wire_claim){.path = bytes_of_text(j->name.path),
+				      .id = bytes_of_text(j->name.id),
+				      .realm = claim_realm(j->name.job)};
+	if (is_revoked)
+		sim_operator_revoke(w, j->name.path);
+	else
+		claim_send_now(w, j->name.job, r);
+	return true;
+}
+
 /* Writes one more than what the app read. */
 static void add(struct sim_app *a, struct app_op *op)
 {
@@ -245,9 +265,9 @@ static bool call_command(struct sim_scenario *s, struct sim_app *a, struct words
 		const char *word;
 		enum app_verb verb;
 	} plain[] = {
-		{"open", VERB_OPEN},   {"close", VERB_CLOSE}, {"release", VERB_RELEASE},
-		{"check", VERB_CHECK}, {"read", VERB_GET},    {"add", VERB_SET},
-		{"stat", VERB_STAT},
+		{"open", VERB_OPEN},   {"close", VERB_CLOSE},   {"release", VERB_RELEASE},
+		{"check", VERB_CHECK}, {"read", VERB_GET},      {"add", VERB_SET},
+		{"stat", VERB_STAT},   {"delete", VERB_DELETE},
 	};
 
 	for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++)
@@ -259,6 +279,10 @@ static bool call_command(struct sim_scenario *s, struct sim_app *a, struct words
 		return take(s, a, t);
 	if (words_next_is(t, "claim"))
 		return claim(s, a, t);
+	if (words_next_is(t, "unclaimed"))
+		return claim_end(s, a, false);
+	if (words_next_is(t, "revoked"))
+		return claim_end(s, a, true);
 	if (words_next_is(t, "write"))
 		return write_to_storage(s, a, t);
 	if (words_next_is(t, "poison"))
