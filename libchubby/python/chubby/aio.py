@@ -85,10 +85,20 @@ class _Body:
         self._earlier = 0  # Cancellations that the task has survived do not count.
         if sys.version_info >= (3, 11) and self._task is not None:
             self._earlier = self._task.cancelling()
+        if self._task is not None:
+            self._task.add_done_callback(self._forget)
         loop = asyncio.get_running_loop()
         grant.on_lost.append(lambda: _looping.post(loop, self._cancel))
         if grant.why_lost is not None:
             loop.call_soon(self._cancel)
+
+    def _forget(self, _task: object) -> None:
+        """A finished task's traceback may refer to a generator that is still inside the block.
+
+        Python closes that generator only when nothing refers to it. A weak reference would not do,
+        because the collector could then end a task that is still waiting inside the block.
+        """
+        self._task = None
 
     def _cancel(self) -> None:
         if self._task is not None and not self._was_cancelled:
@@ -97,6 +107,8 @@ class _Body:
     def end(self, kind: object) -> None:
         """Turns the cancellation into LockLost, unless somebody else has cancelled the task too."""
         task, self._task = self._task, None
+        if task is not None:
+            task.remove_done_callback(self._forget)
         if task is not None and self._was_cancelled:
             others = False
             if sys.version_info >= (3, 11):
