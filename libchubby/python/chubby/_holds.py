@@ -19,6 +19,8 @@ from ._blocking import current_job
 from ._errors import AmbiguousHold, NotHeld
 from ._grant import Grant
 
+_WITH_METHODS = ("__enter__", "__exit__", "__aenter__", "__aexit__")
+
 
 class Nobody:
     """Is the caller when a pool runs acquire() itself, for somebody who is not known."""
@@ -32,6 +34,10 @@ def has_ended(caller: Any) -> bool:
 def calling_generator() -> int | None:
     """Identifies the generator whose `with` has called the caller. It may change threads."""
     frame = sys._getframe(1).f_back
+    # An ExitStack or another context manager may enter and leave the block for the generator.
+    while frame is not None and (frame.f_code.co_name in _WITH_METHODS
+                                 or frame.f_globals.get("__name__") == "contextlib"):
+        frame = frame.f_back
     kinds = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
     return id(frame) if frame is not None and frame.f_code.co_flags & kinds else None
 
