@@ -5,13 +5,16 @@ import asyncio
 import contextlib
 import contextvars
 import math
+import os
 import weakref
-from typing import Callable, Iterator
+from typing import Any, Callable, Coroutine, Iterator, TypeVar
 
 from ._attempt import Attempt, Call
 from ._bell import Bell, RingingCall
 from ._blocking import current_thread
 from ._session import Session
+
+T = TypeVar("T")
 
 _bells: dict[int, Bell] = {}  # The key is the id of the loop.
 
@@ -36,6 +39,27 @@ def _loop_is_closed(key: int, bell: Bell) -> None:
         call.discard()
     for function in bell.on_closed.copy():
         function()
+
+
+async def closed_with_loop(work: Coroutine[Any, Any, T]) -> T:
+    """Awaits a coroutine of the package that acquires or releases something.
+
+    loop.close() does not end pending tasks. So this closes the coroutine, which then gives back
+    what it has obtained, as after a cancellation. No code of the waiting task runs.
+    """
+    loop, pid = asyncio._get_running_loop(), os.getpid()
+
+    def close() -> None:
+        if os.getpid() == pid:
+            work.close()
+
+    # A block can also be left without a loop, when its coroutine is closed.
+    on_closed = set() if loop is None else bell_of(loop).on_closed
+    try:
+        on_closed.add(close)
+        return await work
+    finally:
+        on_closed.discard(close)
 
 
 def post(loop: asyncio.AbstractEventLoop, function: Callable[[], object]) -> bool:

@@ -269,10 +269,21 @@ class Removal:
 
     async def result(self, a: Attempt) -> bytes | None:
         self.attempt.join(a.session)
-        return await a.in_thread(lambda: run(self._remove()))
+        try:
+            return await a.in_thread(lambda: run(self._remove()))
+        except GeneratorExit:  # A coroutine that is being closed cannot await undo().
+            if not a.session.is_inherited:
+                with contextlib.suppress(RuntimeError):  # The interpreter is ending.
+                    self._start_undo(a)
+            raise
 
     async def undo(self, a: Attempt) -> None:
         """Ends the removal, and waits for a limited time until its job is in the queue again."""
+        done = self._start_undo(a)
+        await a.until(lambda: done, time.monotonic() + ANSWER_SECONDS)
+
+    def _start_undo(self, a: Attempt) -> list[bool]:
+        """Returns a list that is empty until the removal has been undone."""
         done: list[bool] = []
 
         def put_back() -> None:
@@ -288,7 +299,7 @@ class Removal:
 
         self.attempt.cancel()
         _system.start("chubby-call", put_back)
-        await a.until(lambda: done, time.monotonic() + ANSWER_SECONDS)
+        return done
 
     def _put_back(self, data: bytes) -> None:
         """Has a session of its own, because the application may close its client meanwhile."""

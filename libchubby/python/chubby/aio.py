@@ -30,7 +30,7 @@ from ._ephemeral import EphemeralSource
 from ._grant import LOCK_DELAY, Grant
 from ._holder import Holder, Source, Waiter
 from ._holds import Hold, calling_generator
-from ._looping import LoopAttempt
+from ._looping import LoopAttempt, closed_with_loop
 from ._multi import Op
 from ._nodes import Stat
 from ._session import State
@@ -147,7 +147,8 @@ class _Held(Holder, _Guarding, _NeedsAsyncWith):
                 timeout: Seconds | None = None) -> Coroutine[Any, Any, bool]:
         """Waits in the order of arrival. Returns False if it was not free in time."""
         async def acquire(asker: object, limit: float | None) -> bool:
-            return bool(await self._acquire(self._client._attempt(limit), asker, bool))
+            a = self._client._attempt(limit)
+            return bool(await closed_with_loop(self._acquire(a, asker, bool)))
 
         asker = self._caller()
         self._ledger.ask(asker)
@@ -156,7 +157,7 @@ class _Held(Holder, _Guarding, _NeedsAsyncWith):
     def release(self) -> Coroutine[Any, Any, None]:
         """Gives it back. Raises LockLost if it was lost meanwhile."""
         async def release(asker: object) -> None:
-            await self._release_for(self._client._attempt(), asker)
+            await closed_with_loop(self._release_for(self._client._attempt(), asker))
 
         return release(self._caller())
 
@@ -167,13 +168,14 @@ class _Held(Holder, _Guarding, _NeedsAsyncWith):
 
     async def __aenter__(self: Self) -> Self:
         """Returns an object for this one hold, which may be passed to other tasks and threads."""
-        return await self._enter(self._client._attempt(self._timeout), calling_generator())
+        a = self._client._attempt(self._timeout)
+        return await closed_with_loop(self._enter(a, calling_generator()))
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
         try:
-            await self._leave(self._client._attempt, kind,
-                              kind is not None and not issubclass(kind, Exception),
-                              calling_generator())
+            await closed_with_loop(self._leave(
+                self._client._attempt, kind, kind is not None and not issubclass(kind, Exception),
+                calling_generator()))
         except (KeyboardInterrupt, SystemExit):
             self._abandon_own()
             raise
@@ -255,7 +257,7 @@ class Election(_Recipe):
         leading = _election.Leading(term, a)
         async with contextlib.AsyncExitStack() as stack:
             stack.enter_context(self._client._doing(leading))
-            term._begin_block(await self._waiting(a, leading.win))
+            term._begin_block(await closed_with_loop(self._waiting(a, leading.win)))
             stack.push_async_exit(term.__aexit__)
             result = deferred.checked(func, await func(term))
         return result
@@ -341,15 +343,15 @@ class Job(_queue.BaseJob, _Guarding, _NeedsAsyncWith):
 
     async def consume(self) -> None:
         """Removes the job from the queue. Raises LockLost if another worker may have it."""
-        await self._finish(self._client._attempt(), consume=True)
+        await closed_with_loop(self._finish(self._client._attempt(), consume=True))
 
     async def release(self) -> None:
         """Ends the try as failed. The job keeps its place in the queue, unless it is dead now."""
-        await self._finish(self._client._attempt(), consume=False)
+        await closed_with_loop(self._finish(self._client._attempt(), consume=False))
 
     async def give_back(self) -> None:
         """Returns the job to the queue at once, without using one of its attempts."""
-        await self._give_back(self._client._attempt())
+        await closed_with_loop(self._give_back(self._client._attempt()))
 
     async def __aenter__(self) -> Job:
         self._body = _Body(self._grant)
@@ -358,7 +360,7 @@ class Job(_queue.BaseJob, _Guarding, _NeedsAsyncWith):
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
         with contextlib.closing(self._grant):
             self._body.end(kind)
-            await self._end_block(self._client._attempt, kind)
+            await closed_with_loop(self._end_block(self._client._attempt, kind))
 
 
 class Queue(_Recipe):
@@ -378,7 +380,7 @@ class Queue(_Recipe):
                                  arguments.timeout(timeout))
         try:
             with self._cancellable(removal.attempt):
-                return await removal.result(self._attempt())
+                return await closed_with_loop(removal.result(self._attempt()))
         except (asyncio.CancelledError, KeyboardInterrupt, SystemExit):
             await removal.undo(self._attempt())
             raise
@@ -393,8 +395,8 @@ class Queue(_Recipe):
 
     async def take(self, timeout: Seconds | None = None) -> Job | None:
         """Waits for the next due job, and locks it. Returns None if none came in time."""
-        taken = await self._waiting(self._attempt(timeout), _queue.take, self.path,
-                                    self._lock_delay)
+        taken = await closed_with_loop(
+            self._waiting(self._attempt(timeout), _queue.take, self.path, self._lock_delay))
         return None if taken is None else Job(self._client, taken)
 
     async def size(self) -> int:
@@ -548,7 +550,7 @@ class Client(BaseClient, _NeedsAsyncWith):
             term = Term(self, candidate, on_lost)
             leading = _election.Leading(term, a)
             with client._until_closed(a), client._doing(leading):
-                await leading.win(a)
+                await closed_with_loop(leading.win(a))
                 try:
                     yield term
                 finally:
