@@ -181,6 +181,19 @@ def interrupted_anywhere():
 
 
 @case
+def interrupted_ephemeral_and_claim():
+    """Ctrl-C at any step leaves no ephemeral lock or claim held"""
+    with chubby.Client() as client:
+        for acquire in (lambda where: client.lock(where, ephemeral=True).acquire(),
+                        lambda where: client.claim(where, 600)):
+            for step in itertools.count():
+                where = path()
+                if not is_interrupted(step, functools.partial(acquire, where)):
+                    break
+                assert client.lock(where).acquire(timeout=PATIENCE_S), f"step {step}"
+
+
+@case
 def interrupted_exit():
     """Ctrl-C at any step within __exit__() frees the lock, and at its entry release() still does"""
     with chubby.Client() as client:
@@ -204,6 +217,18 @@ def interrupted_get():
             if not is_interrupted(step, lambda: jobs.get(None)):
                 break
             assert jobs.get(5) == b"job" and jobs.size() == 0, f"step {step}"
+
+
+@case
+def interrupted_take():
+    """Ctrl-C at any step of take() leaves no job locked"""
+    with chubby.Client() as client:
+        jobs = client.queue(path())
+        for step in itertools.count():
+            jobs.put(b"job")
+            if not is_interrupted(step, jobs.take):
+                break
+            assert jobs.get(PATIENCE_S) == b"job", f"step {step}"
 
 
 @case

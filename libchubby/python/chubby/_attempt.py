@@ -65,9 +65,13 @@ class Call:
         self._is_done = self._session.use(lib.chubby_call_wait, self._pointer, milliseconds)
 
     def finish(self, function: Callable[..., int], *results: object) -> None:
+        self._session.use(checked, self._finish, function, *results)
+
+    def _finish(self, function: Callable[..., int], *results: object) -> int:
+        """Takes the call at the last moment: after Ctrl-C, only discard() releases its lock."""
         if not self._take():
             raise Cancelled("The event loop of this call was closed.")
-        self._session.use(checked, function, self._pointer, *results)
+        return function(self._pointer, *results)
 
     def discard(self) -> None:
         if self._unfinished and self._take():

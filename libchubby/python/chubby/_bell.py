@@ -13,7 +13,7 @@ import weakref
 from typing import Callable
 
 from ._attempt import Call
-from ._errors import Cancelled, ChubbyError
+from ._errors import ChubbyError
 from ._native import DoneCallback, lib
 from ._session import Session, checked
 
@@ -68,9 +68,7 @@ class RingingCall(Call):
         self._bell.calls[self._pointer.value] = self
 
     def finish(self, function: Callable[..., int], *results: object) -> None:
-        if not self._take():
-            raise Cancelled("The event loop of this call was closed.")
-        self._session.use(self._end, checked, function, self._pointer, *results)
+        self._session.use(self._end, checked, self._finish, function, *results)
 
     def discard(self) -> None:
         if self._unfinished and self._take():

@@ -122,7 +122,8 @@ def _released_on_failure(a: Attempt, session: Session, path: bytes, id: bytes) -
             pending.clear()
         raise
     finally:
-        session.use_if_open(give_back)
+        if pending:  # After a success, Ctrl-C in this call would lose the claim.
+            session.use_if_open(give_back)
         if not pending:
             session.on_close.discard(on_close)
 

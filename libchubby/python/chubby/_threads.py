@@ -307,8 +307,15 @@ class Queue(_Recipe):
 
     def take(self, timeout: Seconds | None = None) -> Job | None:
         """Waits for the next due job, and locks it. Returns None if none came in time."""
-        taken = run(self._waiting(self._attempt(timeout), _queue.take, self.path, self._lock_delay))
-        return None if taken is None else Job(self._client, taken)
+        a, taken = self._attempt(timeout), None
+        try:
+            with self._cancellable(a):
+                taken = run(_queue.take(a, self.path, self._lock_delay))
+            return None if taken is None else Job(self._client, taken)
+        except BaseException:  # After Ctrl-C, nobody would know that the job is locked.
+            if taken is not None:
+                taken[0].close()
+            raise
 
     def size(self) -> int:
         """Counts the jobs, including those that workers have taken."""
