@@ -33,5 +33,6 @@ def examples():
     assert not errors, errors
     for words in ("fencing token:", "importing 2", "working under", "\nshard ",
                   "slot 1", "sending b'to anna'",
-                  "configuration: b'debug=0'", "files: ['config']", "leading under"):
+                  "configuration: b'debug=0'", "files: ['config']", "leading under",
+                  "converting 2"):
         assert words in out, f"{words!r} is not in {out}"

@@ -210,6 +210,14 @@ def asyncio_leader():
         (r"print\(.*\n +break", "while term.held: work(); await term.wait(0.1)")))
 
 
+def asyncio_thread():
+    """The thread continues to work for a second after its task was cancelled."""
+    return script("aio_thread.py", PYTHON + CLIENT + edit(
+        example("docs/python.md", "Blocking work under a lock", "python"),
+        ('video"', f'video", lock_delay={DELAY_S}'), (r"range\(3\)", "range(10**9)"),
+        (r'print\("converting", frame\)', "work(); stop.wait(0.1) and finish()")))
+
+
 # ---- Go and Java ---------------------------------------------------------------------------------
 
 GO = """package main

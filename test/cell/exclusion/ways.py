@@ -46,6 +46,7 @@ WAYS = {
                          successor="lock {path}/shard-0"),
     "asyncio": Way("{program}", programs.asyncio_lock, "/ls/local/report"),
     "asyncio_leader": Way("{program}", programs.asyncio_leader, "/ls/local/cleaner"),
+    "asyncio_thread": Way("{program}", programs.asyncio_thread, "/ls/local/video"),
     "go": Way("{program} lock", programs.go_holder, "/ls/local/orders/go", is_costly=True),
     "go_leader": Way("{program} {path}", programs.go_holder, is_costly=True),
     "java": Way("{program} lock", programs.java_holder, "/ls/local/orders/java", is_costly=True),
