@@ -35,8 +35,9 @@
  * waiting for slow callbacks of other connections. They run with the signal mask of the program's
  * first thread, and may end the program with exit(). If a thread is cancelled (pthread_cancel) in a
  * call, it finishes that call first. But while it waits for a lock, for a connection or in
- * chubby_call_wait(), it ends at once, and what the call had begun is undone. A signal handler does
- * not end a call.
+ * chubby_call_wait(), it ends at once, and what the call had begun is undone. The call that
+ * chubby_call_wait() waited for continues until it is discarded. A signal handler does not end a
+ * call.
  *
  * Fork: connections, handles and locks stay with the parent. In the child, calls with them return
  * CHUBBY_INTERNAL, or do nothing if they have no result. The child may connect itself.
