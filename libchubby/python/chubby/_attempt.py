@@ -196,8 +196,8 @@ class Attempt(abc.ABC):
                 drop()
             self.wake()
 
-        _system.start("chubby-call", work)
         try:
+            _system.start("chubby-call", work)
             await self.until(lambda: results or errors, math.inf)
             if errors:
                 raise errors.pop()

@@ -23,7 +23,6 @@ from ._errors import (Cancelled, ChubbyError, Code, LockLost, NotFound, NotHeld,
                       Unavailable)
 from ._grant import Grant
 from ._handle import Handle
-from ._holder import closed_on_failure
 from ._native import lib
 from ._session import Session, checked
 from ._throttle import throttled
@@ -210,12 +209,14 @@ async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
 
 async def _take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
     session = a.session
+    adopted: list[_Adopted] = []  # Ctrl-C may drop the result on its way from the thread.
 
     def work(queue: n.pointer) -> _Adopted:
         job = n.pointer()
         options = n.AcquireOptions(n.EXCLUSIVE_MODE, a.wait_ms(), round(lock_delay * 1000))
         checked(lib.chubby_queue_take, queue, options, job)
-        return _adopt(session, job)
+        adopted.append(_adopt(session, job))
+        return adopted[0]
 
     def undo(late: _Adopted) -> None:
         late[0].close()
@@ -223,15 +224,17 @@ async def _take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
     try:
         handle, number, data, tries, delivery = await c_recipes.call(
             a, "queue", path, (), work, undo)
-    except ChubbyError as error:
-        if error.code in (Code.BUSY, Code.DEADLINE_EXCEEDED):
-            return None
-        raise
-    with closed_on_failure(handle):
         await handle.watch_for_loss(a)
         grant = Grant(handle, lock_delay)
         grant.begin()
-    return grant, number, data, tries, delivery
+        return grant, number, data, tries, delivery
+    except BaseException as error:
+        for each in adopted:
+            undo(each)
+        if not adopted and isinstance(error, ChubbyError) and error.code in (
+                Code.BUSY, Code.DEADLINE_EXCEEDED):
+            return None
+        raise
 
 
 class Removal:
