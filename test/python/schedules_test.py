@@ -219,7 +219,7 @@ def interrupted_get():
             assert jobs.get(5) == b"job" and jobs.size() == 0, f"step {step}"
 
 
-@case
+@cases.nightly_case
 def interrupted_take():
     """Ctrl-C at any step of take() leaves no job locked"""
     with chubby.Client() as client:
