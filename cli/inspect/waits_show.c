@@ -152,8 +152,8 @@ void print_own_cycles(const struct waits *w)
 		}
 		if (c->length > 1)
 			continue;
-		line_add(
-			"  Its second request is queued behind a writer, which waits for its hold. Shared locks are not reentrant.");
+		line_add("  Its second request is queued behind a writer, which waits for its "
+			 "hold. Shared locks are not reentrant.");
 		line_end(2);
 	}
 	if (w->graph.own_cycle_count == 0)

@@ -8,6 +8,7 @@ import contextlib
 import ctypes
 import logging
 import os
+import struct
 
 # NFS, SMB 1 and 2, Ceph, Lustre, GPFS, 9P and FUSE.
 NETWORK_TYPES = {0x6969, 0xff534d42, 0xfe534d42, 0x00c36400, 0x0bd00bd0, 0x47504653, 0x01021997,
@@ -18,7 +19,8 @@ log = logging.getLogger("chubby")
 # os.statvfs() omits the type, which is the first member of struct statfs.
 _libc = ctypes.CDLL(None)
 _statfs = getattr(_libc, "statfs64", None) or _libc.statfs
-_Statfs = (ctypes.c_uint if os.uname().machine == "s390x" else ctypes.c_ulong) * 64
+_TYPE = struct.Struct("I" if os.uname().machine == "s390x" else "L")
+_Statfs = ctypes.c_char * 512
 _examined: dict[int, object] = {}
 
 
@@ -27,7 +29,7 @@ def is_on_network(directory: str) -> bool:
     system = _Statfs()
     if _statfs(os.fsencode(directory), system) != 0:
         return True
-    return system[0] & 0xffffffff in NETWORK_TYPES
+    return _TYPE.unpack_from(system)[0] & 0xffffffff in NETWORK_TYPES
 
 
 def warn_if_unsafe(path: str) -> None:

@@ -18,11 +18,12 @@ int SSL_do_handshake(void *ssl);
 
 static void charge(unsigned records)
 {
+	const char *path = getenv("SLOW_PORT");
 	char thread[16] = "";
 	struct stat cost;
 
 	if (prctl(PR_GET_NAME, thread) == 0 && strcmp(thread, "tls") == 0 &&
-	    stat(getenv("SLOW_PORT"), &cost) == 0)
+	    path != NULL && stat(path, &cost) == 0)
 		usleep(records * (unsigned)cost.st_size);
 }
 
