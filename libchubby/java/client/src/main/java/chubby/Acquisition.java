@@ -34,7 +34,7 @@ final class Acquisition extends Recoverable {
     /** Completes when the cell has queued the request, or the result is known. */
     private final CompletableFuture<Void> verdict = new CompletableFuture<>();
     /** The future that the application has, or null. */
-    private CompletableFuture<FencedLock> shown;
+    private LockFuture shown;
 
     Acquisition(Cell cell, String path, LockOptions options) {
         this.cell = cell;
@@ -71,14 +71,9 @@ final class Acquisition extends Recoverable {
         }
     }
 
-    /** Returns a future whose actions run on a worker thread. Its failure ends the wait. */
+    /** Returns a future whose actions run on a worker thread. Completing it ends the wait. */
     CompletableFuture<FencedLock> startAsync() {
-        shown = new CompletableFuture<>();
-        shown.whenComplete((lock, failure) -> {
-            if (failure != null) {
-                cancel();
-            }
-        });
+        shown = new LockFuture(cell.threads, this::cancel);
         // Waiting for the owner keeps a fast caller from filling its queue.
         cell.run(this::beginOrCancel);
         return shown;
@@ -143,8 +138,7 @@ final class Acquisition extends Recoverable {
         Throwable failure = result.handle((lock, thrown) -> thrown).join();
         if (failure != null) {
             shown.completeExceptionally(failure);
-        } else if (!shown.complete(result.join())
-                && (shown.isCompletedExceptionally() || shown.join() != result.join())) {
+        } else if (!shown.grant(result.join())) {
             result.join().release();
         }
     }

@@ -342,6 +342,10 @@ public final class ChubbyClient implements AutoCloseable {
     /**
      * Waits for a lock without a thread.
      *
+     * <p>The future is cancelled when every stage that takes the lock as its argument has failed,
+     * as after {@code thenAccept(...).orTimeout(...)}, and no other stage or thread waits for it.
+     * Once the future has completed with the lock, the application must close the lock.
+     *
      * @param path such as {@code /ls/local/job}
      * @param options how to take it
      * @return the lock to come. Cancelling this future, or its {@code orTimeout}, ends the wait
