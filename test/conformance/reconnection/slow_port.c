@@ -22,8 +22,8 @@ static void charge(unsigned records)
 	char thread[16] = "";
 	struct stat cost;
 
-	if (prctl(PR_GET_NAME, thread) == 0 && strcmp(thread, "tls") == 0 &&
-	    path != NULL && stat(path, &cost) == 0)
+	if (prctl(PR_GET_NAME, thread) == 0 && strcmp(thread, "tls") == 0 && path != NULL &&
+	    stat(path, &cost) == 0)
 		usleep(records * (unsigned)cost.st_size);
 }
 
