@@ -354,3 +354,40 @@ def locks_in_use_stay() -> None:
 
     with clients() as (client, _):
         asyncio.run(asyncio.wait_for(main(), PATIENCE_S))
+
+
+@case
+def blocks_outlive_their_generators() -> None:
+    """a block that pop_all() has moved to another generator releases its own slot"""
+    async def enter(slots: aio.Semaphore) -> AsyncIterator[Any]:
+        async with contextlib.AsyncExitStack() as stack:
+            yield await stack.enter_async_context(slots), stack.pop_all()
+
+    async def request(slots: aio.Semaphore, body: Any, holds: asyncio.Queue[Any],
+                      done: asyncio.Event) -> None:
+        (hold, stack), = [pair async for pair in enter(slots)]
+        holds.put_nowait(hold)
+        async for _ in body(stack, done):
+            pass
+
+    async def main() -> None:
+        for variables in range(12):  # One of these frames has the size of that of enter().
+            names: dict[str, Any] = {}
+            exec("async def body(stack, done):\n" +  # noqa: S102
+                 "".join(f" v{i} = 0\n" for i in range(variables)) +
+                 " async with stack:\n  await done.wait()\n  yield", names)
+            slots, events, tasks, held = client.semaphore(path(), 2), [], [], []
+            holds: asyncio.Queue[Any] = asyncio.Queue()
+            for _ in range(2):
+                events.append(asyncio.Event())
+                tasks.append(asyncio.ensure_future(
+                    request(slots, names["body"], holds, events[-1])))
+                held.append(await holds.get())
+            events[0].set()
+            await tasks[0]
+            assert held[1].is_held, cases.violated("a request has released another one's slot")
+            events[1].set()
+            await tasks[1]
+
+    with clients() as (client, _):
+        asyncio.run(asyncio.wait_for(main(), PATIENCE_S))

@@ -280,7 +280,7 @@ class Holder(Waiter):
         self._ledger.enter(hold)
         return view
 
-    async def _enter(self: Self, a: Attempt, generator: int | None) -> Self:
+    async def _enter(self: Self, a: Attempt, generator: object) -> Self:
         def begin(hold: Hold) -> Self:
             hold.generator = generator
             return self._begin_block(hold)
@@ -294,7 +294,7 @@ class Holder(Waiter):
         return view
 
     async def _leave(self, attempt: Callable[[float], Attempt], kind: type[BaseException] | None,
-                     is_in_haste: bool, generator: int | None) -> None:
+                     is_in_haste: bool, generator: object) -> None:
         """Ends a block of `with`. `is_in_haste`: a silent cell must not delay the exception."""
         caller = self._caller()
         block = self._ledger.block(caller, generator)

@@ -31,7 +31,7 @@ def has_ended(caller: Any) -> bool:
     return caller is None or bool(is_done() if is_done else getattr(caller, "dead", False))
 
 
-def calling_generator() -> int | None:
+def calling_generator() -> object:
     """Identifies the generator whose `with` has called the caller. It may change threads."""
     frame = sys._getframe(1).f_back
     # An ExitStack or another context manager may enter and leave the block for the generator.
@@ -39,7 +39,10 @@ def calling_generator() -> int | None:
                                  or frame.f_globals.get("__name__") == "contextlib"):
         frame = frame.f_back
     kinds = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
-    return id(frame) if frame is not None and frame.f_code.co_flags & kinds else None
+    if frame is None or not frame.f_code.co_flags & kinds:
+        return None
+    # A block may outlive its generator after pop_all(), and another frame may get that address.
+    return id(frame), frame.f_code
 
 
 class Hold:
@@ -52,7 +55,7 @@ class Hold:
         self.is_anonymous = isinstance(owner, Nobody)
         self.is_open = True
         self.is_in_block = False
-        self.generator: int | None = None  # The block is in this generator.
+        self.generator: object = None  # The block is in this generator.
         self.is_disputed = False  # Its release may come from the holder of a lost hold.
         self.body: Any = None  # Only asyncio has an object that cancels the body of a block.
         self.context: contextvars.Token[Any] | None = None
@@ -197,7 +200,7 @@ class Ledger:
         self._blocks[hold] = None
         hold.context = self._inherited.set((hold, None))
 
-    def block(self, caller: object, generator: int | None) -> Hold | None:
+    def block(self, caller: object, generator: object) -> Hold | None:
         """Returns the hold of the block that the caller leaves, if it was entered."""
         for own in reversed(list(self._blocks)) if generator is not None else ():
             if own.generator == generator:
