@@ -184,8 +184,9 @@ class FencedFile:
 
         Linux skips that check for a path that ends with "/.", but never for "." alone.
         """
+        flags = getattr(os, "O_PATH", os.O_RDONLY) | os.O_DIRECTORY  # Some builds lack O_PATH.
         with contextlib.suppress(OSError):
-            place = os.open(os.path.dirname(self.path), os.O_PATH | os.O_DIRECTORY)
+            place = os.open(os.path.dirname(self.path), flags)
             try:
                 os.close(os.open(".", os.O_RDONLY | os.O_DIRECTORY, dir_fd=place))
             finally:
