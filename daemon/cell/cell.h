@@ -43,6 +43,7 @@
 #include "znode/abbreviation.h"
 #include "base/bytes.h"
 #include "base/error.h"
+#include "base/hold_report.h"
 #include "base/ids.h"
 #include "base/time.h"
 #include "znode/znode.h"
@@ -68,8 +69,9 @@
 #define CELL_MEMBERS_MAX_BYTES ((size_t)160 << 10) /* as WIRE_MEMBERS_MAX_BYTES */
 /* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi, 4 has cache
  * leases and the owners of locks, and 5 has the history and the search for circles. CONTRIBUTING.md
- * lists what 6 and 8 to 10 have. 7 has znodes and guests. */
-#define CELL_FORMAT 10
+ * lists what 6 and 8 to 11 have. 7 has znodes and guests. */
+#define CELL_FORMAT 11
+#define CELL_FORMAT_REPORTS 11     /* entry.report, session.end_report and past_hold.report */
 #define CELL_FORMAT_SERIES 10      /* history_page.series */
 #define CELL_FORMAT_DELAY_MARKS 9  /* cell_meta.delay_marks */
 #define CELL_FORMAT_ABSENCE 9      /* lock_waiter.is_absent */
@@ -305,6 +307,9 @@ struct entry {
 	uint32_t weight; /* not in the log: all steps that its proposer expects */
 	/* The batch never divides the ephemeral nodes of one guest: see znodes/guest_end.c. */
 	bool ends_guests_atomically;
+	/* RELEASE, CLOSE and a client's own SESSION_END: a packed struct hold_report for the holds
+	 * that the entry ends. */
+	uint64_t report;
 
 	union {
 		struct {
@@ -685,6 +690,7 @@ struct session {
 	struct session_id within;
 	/* Chosen by the client, to distinguish sessions whose id a rollback repeats. 0: none. */
 	uint64_t nonce;
+	uint64_t end_report; /* entry.report of its end, for the holds that later batches end */
 	/* Lease time that was left when the master of `mark_epoch` saw the session silent; -1: it
 	 * is not silent. */
 	int64_t mark_left_ns;
@@ -1148,12 +1154,6 @@ enum hold_end {
 	HOLD_DIED,      /* the holder's process was reported dead */
 };
 
-/* Deleting the node is how a worker completes a job. */
-static inline bool hold_end_is_normal(enum hold_end end)
-{
-	return end == HOLD_RELEASED || end == HOLD_SESSION_CLOSED || end == HOLD_NODE_DELETED;
-}
-
 /* A hold that has ended. Its texts are borrowed until the next cell_apply(). */
 struct past_hold {
 	uint64_t number; /* the cell counts the holds in the order of their ends */
@@ -1168,8 +1168,17 @@ struct past_hold {
 	struct handle_id handle;
 	uint32_t pid;
 	bool is_claim;
+	uint64_t report; /* a packed struct hold_report */
 	struct bytes principal, host, command, owner, reason;
 };
+
+/* Deleting the node is how a worker completes a job. A failed command is a normal end too. */
+static inline bool hold_is_normal(const struct past_hold *h)
+{
+	return (h->report & REPORT_LOST) == 0 &&
+	       (h->end == HOLD_RELEASED || h->end == HOLD_SESSION_CLOSED ||
+		h->end == HOLD_NODE_DELETED);
+}
 
 struct history_query {
 	struct bytes path;

@@ -398,6 +398,8 @@ struct past_hold hold_describe(const struct cell *c, const struct lock *l,
 void history_add(struct cell *c, const struct node *n, struct past_hold *hold, enum hold_end end);
 /* Does both for the holder at that position. */
 void history_note(struct cell *c, const struct node_entry *n, uint32_t position, enum hold_end end);
+/* Returns the entry's report, or 0 if the cell's format has no reports. */
+uint64_t entry_report(const struct cell *c, const struct entry *e);
 /* Ends every apply that made sense. `former_unix_ms` is the time of the entry before. */
 void history_tend(struct cell *c, int64_t former_unix_ms);
 enum error apply_history_limits(struct cell *c, const struct entry *e, struct result *r);

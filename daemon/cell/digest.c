@@ -236,6 +236,8 @@ struct digest digest_of_session(const struct session *s)
 		put_u64(&i, s->within.n);
 	if (s->nonce != 0)
 		put_u64(&i, s->nonce);
+	if (s->end_report != 0)
+		put_u64(&i, s->end_report);
 	if (s->claim != NULL) {
 		put_u64(&i, s->claim->instance);
 		put_bytes(&i, s->claim->realm);

@@ -195,6 +195,11 @@ struct past_hold hold_describe(const struct cell *c, const struct lock *l,
 	return hold;
 }
 
+uint64_t entry_report(const struct cell *c, const struct entry *e)
+{
+	return c->meta.format >= CELL_FORMAT_REPORTS ? e->report : 0;
+}
+
 uint64_t history_acl_hash(const struct node *n)
 {
 	const struct bytes *acl = node_acl(n);

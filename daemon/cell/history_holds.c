@@ -7,6 +7,8 @@
  *
  *   end + 8 * mode + 32 * (1 if the session is that of the hold before)
  *     + 64 * (1 for a claim); the end 0 means HOLD_TIMED_OUT for a claim, and otherwise HOLD_DIED
+ *     + 128 * (1 if a report follows; from format 11 on)
+ *   the holder's report, packed as in base/hold_report.h
  *   its number, the revision of its end, the time of its end: each minus that of the hold before
  *   the time of its end minus that of its beginning; the revision of its end minus its token
  *   the handle, the number of waiters, their longest wait, the owner, the reason
@@ -23,10 +25,11 @@
 #define MODE_FACTOR 8u
 #define SAME_SESSION 32u
 #define OF_CLAIM 64u
+#define HAS_REPORT 128u
 #define NUMBER_MAX_BYTES 10
 
 _Static_assert(HOLD_TIMED_OUT == MODE_FACTOR, "a timeout is stored as 0");
-_Static_assert(16 * NUMBER_MAX_BYTES + 4 * CELL_TEXT_MAX_BYTES + CELL_REASON_MAX_BYTES <=
+_Static_assert(17 * NUMBER_MAX_BYTES + 4 * CELL_TEXT_MAX_BYTES + CELL_REASON_MAX_BYTES <=
 		       HISTORY_PAGE_MAX_BYTES,
 	       "every hold fits into an empty page");
 
@@ -57,7 +60,10 @@ size_t hold_write(const struct past_hold *hold, const struct hold_base *base,
 	uint8_t *at = ret_bytes;
 
 	at = put_number(at, end + MODE_FACTOR * hold->mode + (same ? SAME_SESSION : 0) +
-				    (hold->is_claim ? OF_CLAIM : 0));
+				    (hold->is_claim ? OF_CLAIM : 0) +
+				    (hold->report != 0 ? HAS_REPORT : 0));
+	if (hold->report != 0)
+		at = put_number(at, hold->report);
 	at = put_number(at, hold->number - base->number);
 	at = put_number(at, hold->ended.n - base->ended.n);
 	at = put_number(at, (uint64_t)hold->ended_unix_ms - (uint64_t)base->ended_unix_ms);
@@ -120,10 +126,11 @@ static struct bytes get_text(struct reader *r, size_t max_bytes)
 /* Turns the hold before into the next one. */
 static bool hold_read(struct reader *r, struct past_hold *hold)
 {
-	const uint64_t head = get_number(r, 2 * OF_CLAIM - 1), before = hold->number;
+	const uint64_t head = get_number(r, 2 * HAS_REPORT - 1), before = hold->number;
 
 	hold->end = (enum hold_end)(head % MODE_FACTOR);
-	hold->is_claim = head >= OF_CLAIM;
+	hold->is_claim = head % HAS_REPORT >= OF_CLAIM;
+	hold->report = head >= HAS_REPORT ? get_number(r, UINT64_MAX) : 0;
 	if (head % MODE_FACTOR == 0)
 		hold->end = hold->is_claim ? HOLD_TIMED_OUT : HOLD_DIED;
 	hold->mode = (enum lock_mode)(head % SAME_SESSION / MODE_FACTOR);

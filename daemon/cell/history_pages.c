@@ -219,8 +219,8 @@ static void page_count_hold(struct cell *c, struct page_entry *p, const struct p
 		p->from_unix_ms = hold->since_unix_ms;
 	if (hold->ended_unix_ms > p->to_unix_ms)
 		p->to_unix_ms = hold->ended_unix_ms;
-	p->abnormal_count += !hold_end_is_normal(hold->end);
-	p->of->abnormal_holds += !hold_end_is_normal(hold->end);
+	p->abnormal_count += !hold_is_normal(hold);
+	p->of->abnormal_holds += !hold_is_normal(hold);
 	p->of->holds++;
 	c->history->totals.holds++;
 }

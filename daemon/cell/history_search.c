@@ -175,20 +175,26 @@ static bool page_matches(const struct cell *c, struct hold_search *s, const stru
 	return overlaps;
 }
 
+static bool end_matches(const struct hold_search *s, const struct past_hold *h)
+{
+	return (!s->abnormal && !s->failed) || (s->abnormal && !hold_is_normal(h)) ||
+	       (s->failed && hold_report_is_failure(hold_report_unpack(h->report)));
+}
+
 static void page_search(const struct cell *c, struct hold_search *s, const struct page_entry *p)
 {
 	struct past_hold holds[HISTORY_PAGE_HOLDS_MAX];
 	uint64_t first_token;
 
-	if (!page_matches(c, s, p, &first_token) || (s->abnormal && p->abnormal_count == 0))
+	if (!page_matches(c, s, p, &first_token) ||
+	    (s->abnormal && !s->failed && p->abnormal_count == 0))
 		return;
 	for (uint32_t i = holds_read(p->page.holds, holds); i > 0; i--) {
 		const struct past_hold *h = &holds[i - 1];
 
 		s->work += HOLD_WORK;
 		if (h->token.n >= first_token && h->ended_unix_ms >= s->since_unix_ms &&
-		    h->since_unix_ms <= s->until_unix_ms &&
-		    !(s->abnormal && hold_end_is_normal(h->end)))
+		    h->since_unix_ms <= s->until_unix_ms && end_matches(s, h))
 			s->take_hold(s, &p->page, h);
 	}
 }

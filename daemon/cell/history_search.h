@@ -30,6 +30,7 @@ struct hold_search {
 	enum search_scope scope;
 	int64_t since_unix_ms, until_unix_ms; /* only ended holds that overlap this period */
 	bool abnormal;                        /* only holds that were lost or revoked */
+	bool failed; /* only holds whose command failed; with `abnormal`, both kinds */
 
 	/* Whether the node's ACLs admit the caller. NULL: the caller sees everything, including the
 	 * holds of deleted nodes. */

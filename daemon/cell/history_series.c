@@ -68,8 +68,8 @@ static int32_t page_thin(struct cell *c, struct page_entry *p, bool retains_norm
 	/* A retained page may get the key of this one, so this one goes first. */
 	page_remove(c, p);
 	for (uint32_t i = 0; i < count; i++) {
-		const enum history_series to = hold_end_is_normal(holds[i].end) ? SERIES_NORMAL
-										: SERIES_ABNORMAL;
+		const enum history_series to = hold_is_normal(&holds[i]) ? SERIES_NORMAL
+									 : SERIES_ABNORMAL;
 
 		if (left[to]-- > room[to])
 			continue;

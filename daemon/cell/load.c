@@ -240,6 +240,7 @@ static enum error load_session(struct cell *c, const struct session *stored)
 	s->session.created_unix_ms = stored->created_unix_ms;
 	s->session.within = stored->within;
 	s->session.nonce = stored->nonce;
+	s->session.end_report = stored->end_report;
 	s->session.mark_left_ns = stored->mark_left_ns;
 	s->session.mark_epoch = stored->mark_epoch;
 	s->session.borrowed_bytes = stored->borrowed_bytes;

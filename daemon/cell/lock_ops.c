@@ -46,11 +46,15 @@ static enum error deadlock_refusal(const struct cell *c, const struct entry *e)
 	return cell_circle_find(c, e->session, e->acquire.instance, e->acquire.mode, &circle);
 }
 
-static void release(struct cell *c, struct node_entry *n, const struct lock_user *user)
+static void release(struct cell *c, struct node_entry *n, const struct lock_user *user,
+		    const struct entry *e)
 {
-	const uint32_t at = lock_holder_position(n->node.lock, user->grant);
+	const struct lock *l = n->node.lock;
+	const uint32_t at = lock_holder_position(l, user->grant);
+	struct past_hold hold = hold_describe(c, l, lock_holder_at(l, at), NULL);
 
-	history_note(c, n, at, HOLD_RELEASED);
+	hold.report = entry_report(c, e);
+	history_add(c, &n->node, &hold, HOLD_RELEASED);
 	lock_drop_holder(c, n, at, false, ERROR_OK);
 }
 
@@ -130,7 +134,7 @@ enum error apply_release(struct cell *c, const struct entry *e, struct result *r
 	if (user == NULL || !user->holds)
 		return ERROR_NOT_HELD;
 	result_set_lock_user(r, n->node.lock, user);
-	release(c, n, user);
+	release(c, n, user, e);
 	lock_settle(c, n);
 	return ERROR_OK;
 }
@@ -164,16 +168,16 @@ enum error apply_cancel(struct cell *c, const struct entry *e, struct result *r)
 	return ERROR_OK;
 }
 
-void lock_release_or_cancel(struct cell *c, struct node_entry *n, struct session_id session,
-			    struct handle_id handle)
+void lock_release_or_cancel(struct cell *c, struct node_entry *n, const struct entry *close)
 {
-	const struct lock_user *user = lock_user_find(c, session, n->node.instance, handle);
+	const struct lock_user *user = lock_user_find(c, close->session, n->node.instance,
+						      close->keep.handle);
 	const struct lock *l = n->node.lock;
 
 	if (user == NULL)
 		return;
 	if (user->holds)
-		release(c, n, user);
+		release(c, n, user, close);
 	else
 		lock_drop_waiter(c, n, lock_waiter_position(l, user->ticket), ERROR_CANCELLED);
 	lock_settle(c, n);

@@ -144,9 +144,8 @@ enum error lock_acquire(struct cell *c, const struct entry *e, struct result *r)
 enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r);
 enum error apply_release(struct cell *c, const struct entry *e, struct result *r);
 enum error apply_cancel(struct cell *c, const struct entry *e, struct result *r);
-/* Releases the handle's hold, or ends its wait. */
-void lock_release_or_cancel(struct cell *c, struct node_entry *n, struct session_id session,
-			    struct handle_id handle);
+/* Releases the hold of the handle that an ENTRY_CLOSE names, or ends its wait. */
+void lock_release_or_cancel(struct cell *c, struct node_entry *n, const struct entry *close);
 enum error apply_lock_delay_end(struct cell *c, const struct entry *e, struct result *r);
 enum error apply_revoke(struct cell *c, const struct entry *e, struct result *r);
 

@@ -438,7 +438,7 @@ enum error apply_close(struct cell *c, const struct entry *e, struct result *r)
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;
 	r->instance = n->node.instance;
-	lock_release_or_cancel(c, n, e->session, e->keep.handle);
+	lock_release_or_cancel(c, n, e);
 	if (!node_has_keeper(n, keeper))
 		return ERROR_OK;
 	node_remove_keeper(c, n, keeper);

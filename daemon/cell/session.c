@@ -246,15 +246,17 @@ static bool starts_lock_delay(enum session_end_reason reason)
 	return reason != SESSION_END_CLOSED && reason != SESSION_END_DIED_NO_DELAY;
 }
 
-static void drop_hold(struct cell *c, const struct lock_user *user, enum session_end_reason reason,
+static void drop_hold(struct cell *c, const struct lock_user *user, const struct session *s,
 		      struct pending_drops *gaps)
 {
+	const enum session_end_reason reason = s->end_reason;
 	const enum hold_end end = hold_end_of(reason);
 	struct node_entry *n = user->node;
 	const struct lock *l = n->node.lock;
 	const uint32_t at = lock_holder_position(l, user->grant);
 	struct past_hold hold = hold_describe(c, l, lock_holder_at(l, at), gaps);
 
+	hold.report = s->end_report;
 	history_add(c, &n->node, &hold, end);
 	lock_drop_holder_later(c, n, at, starts_lock_delay(reason), ERROR_SESSION_EXPIRED, gaps);
 }
@@ -274,7 +276,7 @@ static uint32_t drop_locks(struct cell *c, struct session_entry *s, struct node_
 		const struct lock *l = n->node.lock;
 
 		if (user->holds)
-			drop_hold(c, user, s->session.end_reason, &gaps);
+			drop_hold(c, user, &s->session, &gaps);
 		else
 			lock_drop_waiter_later(c, n, lock_waiter_position(l, user->ticket),
 					       ERROR_SESSION_EXPIRED, &gaps);
@@ -385,6 +387,8 @@ enum error apply_session_end(struct cell *c, const struct entry *e, struct resul
 	r->session = e->session;
 	if (s->session.ended)
 		return s->session.end_reason == reason ? ERROR_OK : ERROR_SESSION_EXPIRED;
+	if (reason == SESSION_END_CLOSED)
+		s->session.end_report = entry_report(c, e);
 	if (s->session.claim != NULL)
 		claim_end_by_operator(c, &s->session);
 	else

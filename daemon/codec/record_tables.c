@@ -343,5 +343,6 @@ static const struct field entry_rows[] = {
 	BODY(claim_clock, ENTRY_CLAIM_CLOCK, claim),
 	U32(Entry, batch, entry, batch),
 	BOOL(Entry, ends_guests_atomically, entry, ends_guests_atomically),
+	U64(Entry, report, entry, report),
 };
 const struct fields codec_entry = FIELDS(entry_rows);

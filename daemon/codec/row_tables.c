@@ -191,6 +191,7 @@ static const struct field session_rows[] = {
 	U32(SessionRow, borrowed_bytes, session_wire, session.borrowed_bytes),
 	MESSAGE_IF(SessionRow, claim, session_wire, claim, &claim_fields, is_claim),
 	FIXED64(SessionRow, nonce, session_wire, session.nonce),
+	U64(SessionRow, end_report, session_wire, session.end_report),
 };
 
 static const struct field page_rows[] = {

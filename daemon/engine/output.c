@@ -212,8 +212,9 @@ static const char *evicted_name(struct engine *e, const struct entry *entry)
 	if (entry->kind == ENTRY_REVOKE)
 		s = cell_session(e->cell, cell_grant_session(e->cell, entry->revoke.instance,
 							     entry->revoke.grant));
-	else if (entry->kind == ENTRY_SESSION_END &&
-		 entry->session_end.reason != SESSION_END_CLOSED)
+	else if ((entry->kind == ENTRY_SESSION_END &&
+		  entry->session_end.reason != SESSION_END_CLOSED) ||
+		 (entry->report & REPORT_LOST) != 0)
 		s = cell_session(e->cell, entry->session);
 	if (s == NULL)
 		return NULL;

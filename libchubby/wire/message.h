@@ -13,6 +13,7 @@
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/error.h"
+#include "base/hold_report.h"
 #include "base/ids.h"
 #include "base/time.h"
 #include "base/znode.h"
@@ -441,6 +442,7 @@ struct request {
 	bool cache; /* the client wants to keep a copy of the answer */
 	/* Most calls within a session present a handle. */
 	struct bytes handle;
+	struct hold_report report; /* RELEASE, CLOSE and END_SESSION */
 
 	union {
 		struct {
@@ -591,7 +593,7 @@ struct request {
 			uint64_t before;
 			int64_t since_unix_ms;
 			int64_t until_unix_ms; /* 0: any */
-			bool recursive, slots, abnormal;
+			bool recursive, slots, abnormal, failed;
 			struct bytes cursor;
 		} history;
 		struct {
@@ -792,6 +794,7 @@ struct wire_hold {
 	uint32_t waiter_count;
 	int64_t longest_wait_ms;
 	struct bytes path;
+	struct hold_report report;
 };
 
 enum wire_lock_kind {
@@ -1046,6 +1049,7 @@ struct reply {
 			uint32_t inspection_version;
 			int64_t master_since_unix_ms;
 			struct bytes next_cursor;
+			bool records_reports;
 		} history; /* with revision */
 		struct {
 			struct wire_prune_batch batch;

@@ -238,6 +238,13 @@ static const struct field lock_party_rows[] = {
 };
 const struct fields wire_lock_party = FIELDS(lock_party_rows);
 
+static const struct field hold_report_rows[] = {
+	BOOL(HoldReport, lost, hold_report, lost),
+	U32_IF(HoldReport, exit_status, hold_report, exit_status, has_exit_status),
+	U32(HoldReport, signal, hold_report, signal),
+};
+const struct fields wire_hold_report = FIELDS(hold_report_rows);
+
 static const struct field hold_rows[] = {
 	U64(HistoryEntry, revision, wire_hold, ended_revision),
 	I64(HistoryEntry, unix_ms, wire_hold, ended_unix_ms),
@@ -247,6 +254,7 @@ static const struct field hold_rows[] = {
 	U32(HistoryEntry, waiter_count, wire_hold, waiter_count),
 	I64(HistoryEntry, longest_wait_ms, wire_hold, longest_wait_ms),
 	TEXT(HistoryEntry, path, wire_hold, path, WIRE_PATH_MAX_BYTES),
+	MESSAGE(HistoryEntry, report, wire_hold, report, &wire_hold_report),
 };
 const struct fields wire_hold = FIELDS(hold_rows);
 

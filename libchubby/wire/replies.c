@@ -332,6 +332,7 @@ static const struct field history_rows[] = {
 	U32(HistoryReply, inspection_version, reply, history.inspection_version),
 	I64(HistoryReply, master_since_unix_ms, reply, history.master_since_unix_ms),
 	BYTES(HistoryReply, next_cursor, reply, history.next_cursor, WIRE_CURSOR_MAX_BYTES),
+	BOOL(HistoryReply, records_reports, reply, history.records_reports),
 };
 
 static const struct field set_history_limits_rows[] = {

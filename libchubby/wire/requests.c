@@ -68,6 +68,7 @@ static const struct field keep_alive_rows[] = {
 
 static const struct field end_session_rows[] = {
 	HEADER(EndSessionRequest),
+	MESSAGE(EndSessionRequest, report, request, report, &wire_hold_report),
 };
 
 static const struct field open_acquire_rows[] = {
@@ -102,6 +103,7 @@ static const struct field open_rows[] = {
 static const struct field close_rows[] = {
 	HEADER(CloseRequest),
 	HANDLE(CloseRequest),
+	MESSAGE(CloseRequest, report, request, report, &wire_hold_report),
 };
 
 static const struct field get_contents_and_stat_rows[] = {
@@ -201,6 +203,7 @@ static const struct field cancel_rows[] = {
 static const struct field release_rows[] = {
 	HEADER(ReleaseRequest),
 	HANDLE(ReleaseRequest),
+	MESSAGE(ReleaseRequest, report, request, report, &wire_hold_report),
 };
 
 static const struct field check_sequencer_rows[] = {
@@ -360,6 +363,7 @@ static const struct field history_rows[] = {
 	BOOL(HistoryRequest, slots, request, history.slots),
 	BOOL(HistoryRequest, abnormal, request, history.abnormal),
 	BYTES(HistoryRequest, cursor, request, history.cursor, WIRE_CURSOR_MAX_BYTES),
+	BOOL(HistoryRequest, failed, request, history.failed),
 };
 
 static const struct field set_history_limits_rows[] = {

@@ -42,6 +42,7 @@ extern const struct fields wire_znode_op;
 extern const struct fields wire_look_item;
 extern const struct fields wire_replica_status;
 extern const struct fields wire_lock_party, wire_lock_summary;
+extern const struct fields wire_hold_report;
 extern const struct fields wire_hold;
 extern const struct fields wire_history_limits, wire_unused_node, wire_znode_root, wire_principal;
 extern const struct fields wire_contender;

@@ -105,13 +105,15 @@ static bool add_page(struct master *m, const struct inbound *in, const struct hi
 	struct hold_search search = {.path = q->path,
 				     .since_unix_ms = q->since_unix_ms,
 				     .until_unix_ms = q->until_unix_ms,
-				     .abnormal = r->history.abnormal};
+				     .abnormal = r->history.abnormal,
+				     .failed = r->history.failed};
 
 	if (r->history.recursive)
 		search.scope = SEARCH_BELOW;
 	else if (r->history.slots && cell_slot_group(m->cell, q->path) != SLOT_GROUP_NONE)
 		search.scope = SEARCH_SLOTS;
-	if (search.scope != SEARCH_EXACT || search.abnormal || r->history.cursor.size > 0)
+	if (search.scope != SEARCH_EXACT || search.abnormal || search.failed ||
+	    r->history.cursor.size > 0)
 		return holds_search(m, in, &search, out);
 	add_holds(m, r, q, n, out);
 	return true;
@@ -151,6 +153,7 @@ void history_request(struct master *m, struct inbound *in)
 	out.history.limits = (struct wire_history_limits){limits.holds, limits.age_ms,
 							  limits.size_bytes};
 	out.history.inspection_version = WIRE_INSPECTION_VERSION;
+	out.history.records_reports = cell_meta(m->cell)->format >= CELL_FORMAT_REPORTS;
 	out.history.master_since_unix_ms = master_since_unix_ms(m, in->at);
 	if (q.path.size > 0 && !add_page(m, in, &q, n, &out))
 		return;

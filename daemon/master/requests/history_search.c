@@ -56,6 +56,7 @@ struct wire_hold hold_shown(struct master *m, const struct past_hold *h)
 			},
 		.reason = output_copy(m, h->reason),
 		.end = (enum wire_hold_end)h->end,
+		.report = hold_report_unpack(h->report),
 		.waiter_count = h->waiter_count,
 		.longest_wait_ms = h->longest_wait_ms,
 	};
@@ -179,7 +180,8 @@ bool holds_search(struct master *m, const struct inbound *in, const struct hold_
 {
 	const uint32_t limit = in->r->history.limit;
 	struct found_holds f = {.limit = limit <= ROWS_ENOUGH ? limit : 0};
-	struct search s = {*query, m, in, .phase = query->abnormal ? PHASE_HISTORY : PHASE_LOCKS};
+	struct search s = {*query, m, in,
+			   .phase = query->abnormal || query->failed ? PHASE_HISTORY : PHASE_LOCKS};
 	struct wire_hold *holds;
 
 	s.query.take_lock = take_lock;

@@ -201,6 +201,9 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 	if ((e->kind == ENTRY_RELEASE || e->kind == ENTRY_CANCEL) && !release_has_room(m, in, e))
 		return NULL;
 	e->guard_grant = in->guard;
+	/* A replica of an earlier release would skip an entry with a field that it does not know. */
+	if (cell_meta(m->cell)->format >= CELL_FORMAT_REPORTS)
+		e->report = hold_report_pack(in->r->report);
 	if (session != NULL && cell_meta(m->cell)->format >= CELL_FORMAT_ORDER)
 		order_chain(&session->order, in->r, e);
 	if (guest != NULL)

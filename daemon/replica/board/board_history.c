@@ -12,6 +12,18 @@
 #define TEXT_ENOUGH_BYTES ((size_t)48 << 10)
 #define TEXT_MAX_BYTES ((size_t)1 << 20)
 
+static bool add_number_or_null(struct buffer *b, const char *name, bool is_present, uint32_t n)
+{
+	return is_present ? json_add(b, ",\"%s\":%u", name, n) : json_add(b, ",\"%s\":null", name);
+}
+
+static bool add_report(struct buffer *b, struct hold_report r)
+{
+	return json_add(b, ",\"lost\":%s", r.lost ? "true" : "false") &&
+	       add_number_or_null(b, "exit_status", r.has_exit_status, r.exit_status) &&
+	       add_number_or_null(b, "signal", r.signal != 0, r.signal);
+}
+
 /* `path` is empty unless the hold is that of a slot or a shard. */
 static bool add_hold(struct buffer *b, const struct past_hold *h, struct bytes path)
 {
@@ -36,7 +48,7 @@ static bool add_hold(struct buffer *b, const struct past_hold *h, struct bytes p
 			known ? ends[h->end] : "unknown", h->pid) &&
 	       json_text(b, h->host) && json_add(b, ",\"command\":") && json_text(b, h->command) &&
 	       json_add(b, ",\"reason\":") && json_text(b, h->reason) &&
-	       board_add_owner(b, h->owner) &&
+	       board_add_owner(b, h->owner) && add_report(b, hold_report_unpack(h->report)) &&
 	       (path.size == 0 || (json_add(b, ",\"path\":") && json_text(b, path))) &&
 	       json_add(b, "}");
 }

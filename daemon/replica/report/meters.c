@@ -88,6 +88,8 @@ static const char *cause_of_loss(const struct entry *entry)
 {
 	if (entry->kind == ENTRY_REVOKE)
 		return "an operator revoked it";
+	if ((entry->report & REPORT_LOST) != 0)
+		return "it could not renew its lease in time";
 	if (session_end_is_death(entry->session_end.reason))
 		return "its process died";
 	return entry->session_end.reason == SESSION_END_EXPIRED ? "its session expired"
@@ -112,8 +114,7 @@ static void event_of_loss(struct meters *m, struct bytes cell, const struct engi
 		     lost > 1 ? " and others" : "", cause);
 }
 
-/* Looks for sessions that failed, and for revoked locks.
- * A client that gives up a lock itself loses nothing. */
+/* Looks for sessions that failed, for revoked locks, and for holders that report a loss. */
 static void look_for_loss(struct meters *m, const struct cell *cell,
 			  const struct engine_applied *applied)
 {
@@ -125,8 +126,7 @@ static void look_for_loss(struct meters *m, const struct cell *cell,
 
 	if (o->result.error != ERROR_OK || o->repeated)
 		return;
-	if (entry->kind == ENTRY_SESSION_END &&
-	    (reason == SESSION_END_CLOSED || reason == SESSION_END_IDLE))
+	if (entry->kind == ENTRY_SESSION_END && reason == SESSION_END_IDLE)
 		return;
 	for (uint32_t i = 0; i < o->effect_count; i++) {
 		if (o->effects[i].kind != EFFECT_HOLD_ENDED)
@@ -134,6 +134,8 @@ static void look_for_loss(struct meters *m, const struct cell *cell,
 		if (lost++ == 0)
 			first = cell_node(cell, o->effects[i].instance);
 	}
+	if (lost == 0 && (entry->report & REPORT_LOST) != 0)
+		return;
 	m->locks_lost += lost;
 	m->sessions_expired += entry->kind == ENTRY_SESSION_END && reason == SESSION_END_EXPIRED;
 	m->sessions_died += entry->kind == ENTRY_SESSION_END && session_end_is_death(reason);

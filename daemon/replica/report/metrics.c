@@ -63,7 +63,7 @@ static void add_locks(const struct readings *v, struct web_metric_list *list)
 {
 	web_counter(list, "lock_grants_total", "Lock acquisitions (master only).",
 		    (double)v->meters->grants);
-	web_counter(list, "locks_lost_total", "Locks lost through session failure or revocation.",
+	web_counter(list, "locks_lost_total", "Locks that their holders lost or that were revoked.",
 		    (double)v->meters->locks_lost);
 	web_gauge(list, "history_holds", "Acquisitions recorded in the [lock history](history.md).",
 		  (double)v->history_holds);

@@ -107,8 +107,8 @@ static void retention_check(struct world *w, struct model_latest latest[2], cons
 	if (cell_history_limits(c).holds + HISTORY_PAGE_HOLDS_MAX > LOOKED_AT)
 		return;
 	for (uint32_t i = cell_history_find(c, &q, LOOKED_AT, holds); i-- > 0;)
-		found[hold_end_is_normal(holds[i].end)] =
-			(struct model_latest){holds[i].number, holds[i].ended_unix_ms};
+		found[hold_is_normal(&holds[i])] = (struct model_latest){holds[i].number,
+									 holds[i].ended_unix_ms};
 	for (int is_normal = 0; is_normal < 2; is_normal++) {
 		if (found[is_normal].number < latest[is_normal].number &&
 		    latest[is_normal].ended_unix_ms >= old_unix_ms)
