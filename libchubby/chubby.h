@@ -581,6 +581,9 @@ CHUBBY_API const char *chubby_fence_name(const struct chubby_handle *handle);
 /* True if the handle holds the lock and the session's lease runs on this side. After an operator
  * has revoked the lock it is false, while the functions above still name the lost grant. */
 CHUBBY_API bool chubby_is_held(const struct chubby_handle *handle);
+/* Notes that the holder has stopped because its lease ran out. Its release then appears in the lock
+ * history as a loss, even if the session has recovered meanwhile. Nothing else changes. */
+CHUBBY_API void chubby_mark_lost(struct chubby_handle *handle);
 
 /* Makes later calls on this handle depend on another lock: they return SEQUENCER_INVALID,
  * without effect, unless the grant of the sequencer is valid at that moment (SetSequencer of the

@@ -221,5 +221,11 @@ uint64_t chubby_token(const struct chubby_handle *h)
 
 bool chubby_is_held(const struct chubby_handle *h)
 {
-	return handle_holds(h) && !atomic_load(&h->taken_away) && chubby_session_is_safe(h->cell);
+	bool is_safe;
+
+	if (!handle_holds(h) || atomic_load(&h->taken_away))
+		return false;
+	is_safe = chubby_session_is_safe(h->cell);
+	handle_note_lease(h, is_safe);
+	return is_safe;
 }

@@ -448,6 +448,7 @@ bool operator_disconnect(struct chubby *cell)
 	if (cell == NULL || cell->pid != getpid() || atomic_exchange(&cell->disconnecting, true))
 		return true;
 	cancellation_disable();
+	session_report_decide(cell);
 	p = mem_zalloc(sizeof(*p));
 	p->kind = POST_CLOSE;
 	if (!session_driver_post(cell, p))
@@ -464,6 +465,14 @@ bool operator_disconnect(struct chubby *cell)
 void chubby_disconnect(struct chubby *cell)
 {
 	(void)operator_disconnect(cell);
+}
+
+void operator_report(struct chubby *cell, struct hold_report report)
+{
+	pthread_mutex_lock(&cell->users_mutex);
+	cell->report = report;
+	cell->has_report = true;
+	pthread_mutex_unlock(&cell->users_mutex);
 }
 
 void disconnect_within(struct chubby *cell, int64_t wait_ns)

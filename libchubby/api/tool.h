@@ -5,6 +5,8 @@
 #include "chubby.h"
 #include "wire/message.h"
 
+/* Sets what all later releases, and the end of the session, report to the lock history. */
+void operator_report(struct chubby *cell, struct hold_report report);
 /* Does the same as chubby_disconnect(). False: the cell did not confirm that it has ended the
  * session, so that its locks may stay taken for a while. */
 bool operator_disconnect(struct chubby *cell);

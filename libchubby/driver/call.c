@@ -85,10 +85,9 @@ static void give_back(struct chubby *cell, enum message_kind kind, struct bytes 
 		client_call_unref(call); /* the session is ending, and ends what it holds */
 }
 
-void client_call_give_back(struct chubby *cell, enum message_kind kind, struct bytes token,
-			   uint64_t handle_number)
+void client_call_close_unawaited(struct chubby *cell, struct bytes token)
 {
-	give_back(cell, kind, token, handle_number, NULL, session_driver_post);
+	give_back(cell, MESSAGE_CLOSE, token, 0, NULL, session_driver_call);
 }
 
 /* Gives back the locks that the multi got, if they are still held under its grants. */

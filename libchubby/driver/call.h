@@ -192,9 +192,8 @@ MUST_USE enum chubby_code client_call_finish(struct chubby_call *call, enum mess
 /* OK, or the message "what: why" in ret_error. */
 enum chubby_code client_call_result(const struct chubby_call *call, struct chubby_error *ret_error);
 
-/* Sends a CLOSE or a RELEASE without waiting for its answer. */
-void client_call_give_back(struct chubby *cell, enum message_kind kind, struct bytes token,
-			   uint64_t handle_number);
+/* Sends a CLOSE without waiting for its answer. */
+void client_call_close_unawaited(struct chubby *cell, struct bytes token);
 /* Sends an UNCLAIM without waiting for its answer. */
 void client_claim_give_back(struct chubby *cell, const struct wire_claim *claim);
 /* Gives back what the call got, since its answer is not used. */

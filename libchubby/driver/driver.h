@@ -106,6 +106,10 @@ struct chubby {
 	atomic_bool abandoned; /* by chubby_abandon() */
 	atomic_bool disconnecting;
 	int64_t close_within_ns; /* set before the last post; 0: the usual time */
+	/* What all remaining releases and the session's end report. The users_mutex guards these, and
+	 * they are constant after the last post. */
+	bool has_report;
+	struct hold_report report;
 
 	sem_t connected;      /* posted once: safe, or refused */
 	bool connect_is_news; /* no thread waits for it: callbacks report whether it opens */
@@ -216,6 +220,15 @@ void holds_asked(struct chubby *cell, struct chubby_call *c);
 void holds_answered(struct chubby *cell, struct chubby_call *c, bool was_sent);
 /* Lists the locks that handles hold, WIRE_HELD_MAX at most; the caller frees the list. */
 struct wire_held *holds_list(struct chubby *cell, uint32_t *ret_count);
+
+/* ---- report.c -------------------------------------------------------------------------------- */
+
+/* Notes what chubby_is_held() has told the holder about its lease. */
+void handle_note_lease(const struct chubby_handle *handle, bool is_valid);
+/* Returns the report for a release or a close that is being posted. Needs the users_mutex. */
+struct hold_report handle_report(struct chubby_handle *h);
+/* Sets the cell's `report` for the end of the session, unless it has one. */
+void session_report_decide(struct chubby *cell);
 
 /* ---- events.c: on the library thread --------------------------------------------------------- */
 /* Delivers events of handles to the application. `refusal` is NULL for those of the master. For an

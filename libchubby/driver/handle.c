@@ -143,7 +143,7 @@ char *handle_guard(struct chubby_handle *h)
 
 void handle_give_back(struct chubby_handle *h)
 {
-	client_call_give_back(h->cell, MESSAGE_CLOSE, (struct bytes){h->token, h->token_size}, 0);
+	client_call_close_unawaited(h->cell, (struct bytes){h->token, h->token_size});
 	handle_unlink_free(h);
 }
 

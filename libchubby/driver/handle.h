@@ -9,6 +9,9 @@
 #include "driver/driver.h"
 #include "wire/path.h"
 
+/* What the application knows about a lease that has run out during its hold: see report.c. */
+enum lapse { LAPSE_NONE, LAPSE_SEEN, LAPSE_FINAL };
+
 struct chubby_handle {
 	struct chubby *cell; /* borrowed */
 	uint64_t number;     /* within the session */
@@ -26,6 +29,7 @@ struct chubby_handle {
 	atomic_int wait_flags;  /* of chubby_set_wait_flags() */
 	atomic_bool held;       /* hold.held, readable without the mutex */
 	atomic_bool taken_away; /* the cell took the latest grant away; likewise */
+	atomic_int lapse;       /* an enum lapse, of the latest grant */
 	/* This is true from a grant until the handle's own release, also if the lock is lost. */
 	atomic_bool shows_fence_name;
 	pthread_mutex_t mutex;

@@ -194,7 +194,7 @@ void holds_asked(struct chubby *cell, struct chubby_call *c)
 	struct chubby_handle *h;
 
 	if (kind != MESSAGE_ACQUIRE && kind != MESSAGE_RELEASE && kind != MESSAGE_DELETE &&
-	    kind != MESSAGE_MULTI)
+	    kind != MESSAGE_MULTI && kind != MESSAGE_CLOSE)
 		return;
 	if (kind == MESSAGE_DELETE && c->request.delete_node.handle_if_unused.size > 0)
 		return; /* This kind of delete never ends a hold. */
@@ -205,11 +205,13 @@ void holds_asked(struct chubby *cell, struct chubby_call *c)
 		several_noted(cell, c);
 	} else {
 		h = handle_of(cell, c->request.handle);
-		if (h != NULL)
+		if (h != NULL && kind != MESSAGE_ACQUIRE)
+			c->request.report = handle_report(h);
+		c->notes_held = h != NULL && kind != MESSAGE_CLOSE;
+		if (c->notes_held)
 			c->held = mark_of(h, kind == MESSAGE_RELEASE);
 		if (kind == MESSAGE_RELEASE)
 			fence_name_hide(h);
-		c->notes_held = h != NULL;
 	}
 	pthread_mutex_unlock(&cell->users_mutex);
 }
@@ -338,6 +340,8 @@ bool grant_keep(struct chubby_handle *h, struct hold_mark asked, const struct wi
 		if (h->fence_name == NULL)
 			h->fence_name = fence_name_new(h, g->sequencer);
 		h->fencing_token = g->fencing_token;
+		if (h->grant != g->revision)
+			atomic_store(&h->lapse, LAPSE_NONE);
 		h->grant = g->revision;
 		h->taker = self_deadlock_thread();
 		atomic_store(&h->shows_fence_name, h->hold.held || h->threatened_grant == h->grant);

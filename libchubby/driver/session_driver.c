@@ -439,6 +439,7 @@ static bool post_handle(struct chubby *cell, int64_t now_ns, struct post *p)
 		session_poison(cell->session, now_ns, p->handle_number);
 		return false;
 	case POST_CLOSE:
+		session_set_report(cell->session, cell->report);
 		if (atomic_load(&cell->abandoned))
 			session_abandon(cell->session, now_ns);
 		else if (cell->close_within_ns != 0)

@@ -324,6 +324,7 @@ static void loss_check(struct chubby_hold *h)
 		      "was paused";
 	error_report(&h->error, CHUBBY_LOCK_LOST, "the lock %.100s was lost: %s", h->path, why);
 	h->step = HOLD_STEP_ENDED;
+	chubby_mark_lost(chubby_lock_handle(h->lock));
 	address_withdraw(h);
 	/* The session may survive. A release would then admit a successor at once, so the work gets
 	 * as much time to stop as after an expiry. */

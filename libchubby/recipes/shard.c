@@ -34,8 +34,10 @@ void shard_release(struct shard *s)
 /* A state is never taken back. Called with the mutex. */
 static void state_raise(struct shard *s, enum chubby_shard_state state)
 {
-	if (!chubby_is_held(s->shown.handle))
+	if (!chubby_is_held(s->shown.handle)) {
 		state = CHUBBY_SHARD_LOST;
+		chubby_mark_lost(s->shown.handle);
+	}
 	if (state <= s->state)
 		return;
 	s->state = state;

@@ -188,7 +188,7 @@ void session_refuse(struct session *s, const struct reply *r)
 /* Sends EndSession on the present link. */
 void session_end_send(struct session *s)
 {
-	struct request end = {.kind = MESSAGE_END_SESSION};
+	struct request end = {.kind = MESSAGE_END_SESSION, .report = s->end_report};
 
 	s->end_call_id = ++s->last_id;
 	s->end_sent_ns = s->now_ns;
@@ -218,8 +218,15 @@ static bool close_begin(struct session *s, int64_t now_ns)
 	if (s->state == SESSION_CLOSED)
 		return false;
 	claim_calls_flush(s);
+	for (const struct call *c = s->calls; c != NULL; c = c->hh.next)
+		s->end_report.lost |= c->request.report.lost;
 	calls_fail_all(s, true);
 	return true;
+}
+
+void session_set_report(struct session *s, struct hold_report report)
+{
+	s->end_report = report;
 }
 
 void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns)

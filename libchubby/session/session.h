@@ -226,6 +226,9 @@ void session_claim_leave(struct session *s, int64_t now_ns, const struct wire_cl
 /* Ends the calls with this handle number with CANCELLED, and undoes what they began where that
  * is possible. */
 void session_poison(struct session *s, int64_t now_ns, uint64_t handle_number);
+/* Sets what the end of the session reports. It also reports a loss if it replaces a release or a
+ * close that does. */
+void session_set_report(struct session *s, struct hold_report report);
 /* Ends all calls with CANCELLED, and tells the cell that the session ends. The session is CLOSED
  * when the cell has answered, or at `deadline_ns`. If the session holds anything, a responsive
  * master gets up to SESSION_CLOSE_EXTENSION_NS more. */

@@ -209,6 +209,7 @@ struct session {
 	int64_t grace_until_ns; /* TIME_NEVER in JEOPARDY: over, and no call came since */
 	int64_t close_at_ns;
 	int64_t close_limit_ns; /* the latest time to which probes may move close_at_ns */
+	struct hold_report end_report;
 	bool closing;
 	bool connected; /* once, at least */
 	bool is_paused; /* until session_resume() */

@@ -142,6 +142,13 @@ class Grant:
                 function()
             self._report_end()
 
+    def lapse(self, why: str) -> None:
+        """Does the same as lose(), for a lock that the cell may still consider held."""
+        if not self._end.locked():
+            with contextlib.suppress(ChubbyError, MemoryError):  # The holder must be told anyway.
+                self.handle.use(lib.chubby_mark_lost)
+        self.lose(why)
+
     def retire(self, why: str) -> None:
         """Reports a loss to the application, but keeps the lock in the cell until close()."""
         if self._end.acquire(blocking=False):

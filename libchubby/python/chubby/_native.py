@@ -149,6 +149,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "changes_free": (None, to(Changes)),
     "acquire_start": (enum, pointer, to(AcquireOptions), *START),
     "acquire_finish": (enum, pointer, ERROR),
+    "mark_lost": (None, pointer),
     "release_start": (enum, pointer, *START),
     "release_finish": (enum, pointer, ERROR),
     "lock_ephemeral_start": (enum, pointer, text, text, i32, to(AcquireOptions), *START),

@@ -243,7 +243,7 @@ class Session:
         for grant in self.grants.copy():
             if grant.lock_delay <= lock_delay:
                 with contextlib.suppress(MemoryError):  # The other holders must still be told.
-                    grant.lose(why)
+                    grant.lapse(why)
 
     def _stop_timers(self) -> None:
         self._jeopardy = None
