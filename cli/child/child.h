@@ -135,8 +135,9 @@ struct holding {
 	struct run command;
 	struct forward forward;
 	struct stop stop;
-	int command_status; /* of waitpid(); set with command_ended */
-	int stopped_by;     /* the signal that stopped it; 0: it runs */
+	struct hold_report outcome; /* how the command has ended, for the lock history */
+	int command_status;         /* of waitpid(); set with command_ended */
+	int stopped_by;             /* the signal that stopped it; 0: it runs */
 	bool command_ended;
 	bool timed_out;   /* it exited with 124, before anybody had asked it to end */
 	int asked_to_end; /* the signal for that, to the command or to this process; 0: none came */

@@ -493,6 +493,16 @@ static int use(struct holding *h, char *const command[], const struct holder *ki
 	return error_exit_code(ERROR_LOCK_LOST);
 }
 
+/* Tells the lock history how the hold has ended. The cell knows of a lock that it took away. */
+static void outcome_report(const struct holding *h)
+{
+	struct hold_report report = h->outcome;
+
+	report.lost = h->lost && atomic_load(&h->taken) == NULL;
+	if (h->cell != NULL)
+		operator_report(h->cell, report);
+}
+
 int holder_run(const struct cli *c, const struct holder_options *o, const char *path,
 	       char *const command[], const struct holder *kind, void *context)
 {
@@ -507,6 +517,7 @@ int holder_run(const struct cli *c, const struct holder_options *o, const char *
 		h.path = lock_path = mem_strdup(chubby_path(h.handle));
 		status = use(&h, command, kind, context);
 	}
+	outcome_report(&h);
 	if (kind->release != NULL)
 		kind->release(context);
 	status = holder_end(&h, status);

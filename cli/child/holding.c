@@ -269,7 +269,7 @@ static void hold(struct holding *h)
 	forward_end(&h->forward);
 }
 
-int hold_for_command(struct holding *h, char *const command[], int input)
+static int command_run(struct holding *h, char *const command[], int input)
 {
 	struct run_environment e = {
 		.path = h->path,
@@ -304,6 +304,18 @@ int hold_for_command(struct holding *h, char *const command[], int input)
 		return WEXITSTATUS(h->command_status);
 	h->ended_by = WTERMSIG(h->command_status);
 	return 128 + h->ended_by;
+}
+
+int hold_for_command(struct holding *h, char *const command[], int input)
+{
+	const int status = command_run(h, command, input);
+
+	if (h->command_ended && WIFSIGNALED(h->command_status))
+		h->outcome = (struct hold_report){.signal = (uint32_t)WTERMSIG(h->command_status)};
+	else
+		h->outcome = (struct hold_report){.has_exit_status = true,
+						  .exit_status = (uint32_t)status};
+	return status;
 }
 
 int hold_for_command_fed(struct holding *h, char *const command[], struct bytes input)

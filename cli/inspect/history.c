@@ -1,5 +1,6 @@
 /* chubby history and chubby who --at: who has held a lock, and how that ended. */
 #include <inttypes.h>
+#include <signal.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -16,7 +17,7 @@
 static struct {
 	struct moment since, until; /* 0: not given */
 	uint64_t limit;
-	bool recursive, abnormal;
+	bool recursive, abnormal, failed;
 } options = {.limit = LIMIT_NOT_GIVEN};
 
 static const struct option_row option_rows[] = {
@@ -25,6 +26,7 @@ static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.recursive, "recursive", "include all locks below PATH", .letter = 'r'),
 	OPTION_FLAG(options.abnormal, "abnormal",
 		    "show only holds that were lost, revoked or timed out"),
+	OPTION_FLAG(options.failed, "failed", "show only holds whose command failed"),
 	OPTION_NUMBER(options.limit, "limit", 0, UINT32_MAX,
 		      "show N holds, 0 for all (default: all; 100 with -r)"),
 	{0},
@@ -49,7 +51,8 @@ static const struct end {
 
 static const struct end *end_of(const struct wire_hold *h)
 {
-	static const struct end unknown = {"unknown", "in a way that this version does not know"};
+	static const struct end unknown = {"unknown",
+					   "ended in a way that this version does not know"};
 
 	return h->end <= WIRE_HOLD_DIED ? &ends[h->end] : &unknown;
 }
@@ -67,12 +70,26 @@ static int64_t lasted_until(const struct wire_hold *h, int64_t now_unix_ms)
 	return h->end == WIRE_HOLD_RUNNING ? now_unix_ms : h->ended_unix_ms;
 }
 
+static bool is_abnormal(const struct wire_hold *h)
+{
+	return h->report.lost ||
+	       (h->end != WIRE_HOLD_RUNNING && h->end != WIRE_HOLD_RELEASED &&
+		h->end != WIRE_HOLD_SESSION_CLOSED && h->end != WIRE_HOLD_NODE_DELETED);
+}
+
 static json_t *json_of_hold(const struct wire_hold *h, const char *path, int64_t now_unix_ms)
 {
 	json_t *j = json_of_party(&h->who, lasted_until(h, now_unix_ms), true);
 
 	json_object_set_new(j, "ended_unix_ms", json_integer(h->ended_unix_ms));
 	json_object_set_new(j, "end", json_string(end_of(h)->name));
+	json_object_set_new(j, "abnormal", json_boolean(is_abnormal(h)));
+	json_object_set_new(j, "reported_lost", json_boolean(h->report.lost));
+	json_object_set_new(j, "exit_status",
+			    h->report.has_exit_status ? json_integer(h->report.exit_status)
+						      : json_null());
+	json_object_set_new(j, "signal",
+			    h->report.signal != 0 ? json_integer(h->report.signal) : json_null());
 	json_object_set_new(j, "skipped", json_boolean(is_skipped(h)));
 	json_object_set_new(j, "reason", json_of_bytes(h->reason));
 	json_object_set_new(j, "waiter_count", json_integer(h->waiter_count));
@@ -82,13 +99,37 @@ static json_t *json_of_hold(const struct wire_hold *h, const char *path, int64_t
 	return j;
 }
 
+static void line_add_outcome(const struct hold_report *r)
+{
+	const char *name = r->signal < NSIG ? sigabbrev_np((int)r->signal) : NULL;
+
+	if (r->signal != 0) {
+		line_add("the command was killed by signal %" PRIu32, r->signal);
+		if (name != NULL)
+			line_add(" (SIG%s)", name);
+	} else if (r->exit_status != 0) {
+		line_add("the command failed with status %" PRIu32, r->exit_status);
+	} else {
+		/* Many programs exit with 0 when they are told to stop. */
+		line_add(r->lost ? "the command exited with status 0" : "the command succeeded");
+	}
+}
+
 static void line_add_end(const struct wire_hold *h)
 {
-	/* A reason is a whole message: "anna revoked it: wrong input". */
-	if (is_skipped(h))
+	const bool has_outcome = h->report.has_exit_status || h->report.signal != 0;
+
+	if (h->report.lost)
+		line_add("lost: the holder could not renew its lease in time%s",
+			 has_outcome ? "; " : "");
+	else if (has_outcome)
+		line_add("released: ");
+	else if (is_skipped(h))
 		line_add("skipped: the command was not run");
-	else
+	else /* A reason is a whole message: "anna revoked it: wrong input". */
 		line_add_text(h->reason.size > 0 ? h->reason : bytes_of_text(end_of(h)->text));
+	if (has_outcome)
+		line_add_outcome(&h->report);
 }
 
 /* The short form, for the history of a directory on a terminal. */
@@ -147,7 +188,7 @@ int history_ask(const struct cli *c, struct chubby_operator *o, const struct req
 		return 0;
 	if (e.code != CHUBBY_UNIMPLEMENTED)
 		return failure(&e);
-	line_say("this cell keeps no history yet: it begins one when all replicas run this "
+	line_say("this cell keeps no history yet: recording starts when all replicas run this "
 		 "version, and `chubby upgrade finish` has been run");
 	return EXIT_NO_HISTORY;
 }
@@ -158,7 +199,7 @@ struct inquiry {
 	struct chubby_operator *master;
 	struct moment when; /* 0 at either end: no limit */
 	uint64_t limit;     /* only the newest holds; 0: all */
-	bool recursive, abnormal;
+	bool recursive, abnormal, failed;
 	const char *role; /* the word before each hold in the text; NULL: they are only counted */
 	json_t *holds;    /* owned */
 	uint64_t count;
@@ -176,7 +217,7 @@ static void hold_show(struct inquiry *q, const struct wire_hold *h)
 		return;
 	}
 	q->count++;
-	q->shows_slots = h->path.size > 0 && !q->recursive && !q->abnormal;
+	q->shows_slots = h->path.size > 0 && !q->recursive && !q->abnormal && !q->failed;
 	if (q->cli->json)
 		json_array_append_new(q->holds,
 				      json_of_hold(h, q->cli->arguments[0], q->now_unix_ms));
@@ -209,6 +250,11 @@ static void page_take(struct inquiry *q, const struct reply *page, struct newest
 static int old_master_refuse(struct inquiry *q, const struct request *r, const struct reply *page)
 {
 	q->is_old = page->history.inspection_version == 0;
+	if (q->failed && !page->history.records_reports) {
+		line_say("--failed needs an upgrade of the cell: it records how commands end once "
+			 "all replicas run this version, and `chubby upgrade finish` has been run");
+		return EXIT_NO_HISTORY;
+	}
 	if (!q->is_old || !(q->recursive || q->abnormal || r->history.cursor.size > 0))
 		return 0;
 	line_say("%s needs an upgrade of the cell: its master runs 0.6.0 or earlier",
@@ -252,6 +298,7 @@ static int inquire(struct inquiry *q)
 					.recursive = q->recursive,
 					.slots = true,
 					.abnormal = q->abnormal,
+					.failed = q->failed,
 					.since_unix_ms = q->when.first_unix_ms,
 					.until_unix_ms = q->when.last_unix_ms}};
 	int status;
@@ -317,8 +364,9 @@ static void say_what_is_missing(const struct inquiry *q)
 	if (q->is_truncated)
 		line_say("older holds are not shown; --limit 0 shows all");
 	if (q->more_running > 0)
-		line_say("%" PRIu32 " more hold %s now: `chubby who` shows all", q->more_running,
-			 q->recursive ? "shared locks" : "this lock");
+		line_say("%" PRIu32
+			 " more current holders are not shown; `chubby who` lists all of them",
+			 q->more_running);
 	if (q->is_restricted)
 		line_say(RESTRICTED_NOTE);
 	if (q->is_off)
@@ -385,8 +433,11 @@ static int history_finish(struct inquiry *q)
 	if (status == 0 && q->cli->json)
 		return print_json(json_of_inquiry(q));
 	if (status == 0 && q->count == 0)
-		line_say("%s: the history has no %shold%s", q->cli->arguments[0],
-			 q->abnormal ? "abnormal " : "",
+		line_say("%s: the history has no %s%s", q->cli->arguments[0],
+			 q->abnormal && q->failed ? "abnormal hold and no failed command"
+			 : q->abnormal            ? "abnormal hold"
+			 : q->failed              ? "failed command"
+						  : "hold",
 			 q->when.last_unix_ms != 0    ? " in that period"
 			 : q->when.first_unix_ms != 0 ? " since then"
 						      : "");
@@ -400,7 +451,8 @@ static int history_main(const struct cli *c)
 			    .when = {options.since.first_unix_ms, options.until.last_unix_ms},
 			    .limit = options.limit,
 			    .recursive = options.recursive,
-			    .abnormal = options.abnormal};
+			    .abnormal = options.abnormal,
+			    .failed = options.failed};
 
 	if (q.when.last_unix_ms != 0 && q.when.last_unix_ms < q.when.first_unix_ms) {
 		line_say("history: --until is earlier than --since");
@@ -454,7 +506,7 @@ static int who_at_finish(struct inquiry *q)
 		status = print_json(j);
 	} else if (status == 0) {
 		if (answer == EXIT_NO_HISTORY)
-			line_say("%s: the cell does not know who held it then",
+			line_say("%s: the history does not show who held this lock at that time",
 				 q->cli->arguments[0]);
 		say_what_is_missing(q);
 	}
@@ -476,6 +528,10 @@ const struct command command_history = {
 		   "has been deleted. A message reports how far back the history goes.\n"
 		   "Semaphores and shard groups include their slots. Holds of several locks\n"
 		   "are ordered by their end, or by their start if they are still held.\n"
+		   "\n"
+		   "`chubby lock` and `elect` report how their command ended. To find every\n"
+		   "run that did not succeed, combine --failed with --abnormal, because a holder\n"
+		   "that crashed or was revoked reports nothing.\n"
 		   "\n"
 		   "Exit status: 2 if the path is in neither the cell nor its history, 4 if\n"
 		   "the cell needs an upgrade or `chubby upgrade finish`.\n" WHEN_DETAILS,

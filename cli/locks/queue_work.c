@@ -386,9 +386,11 @@ static void runner_advance(struct pool *p, struct runner *r, int64_t now_ns)
 	} else if (r->phase == RECORDING && now_ns >= p->leave_at_ns) {
 		chubby_job_cancel(r->job);
 	} else if (r->phase == RUNNING && !r->is_stopped) {
-		const struct chubby_handle *lock = chubby_job_handle(r->job);
+		struct chubby_handle *lock = chubby_job_handle(r->job);
 		const bool is_held = chubby_is_held(lock);
 
+		if (!is_held)
+			chubby_mark_lost(lock);
 		r->is_stopped = !is_held || now_ns >= p->stop_at_ns;
 		if (r->is_stopped && r->supervisor != 0) {
 			supervisor_stop(r->supervisor);
