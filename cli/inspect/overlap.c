@@ -95,6 +95,7 @@ static void say_protection(const struct overlap *o)
 			 (double)o->shortest_delay_ms / 1000);
 	else
 		line_say("the next holder may start at once, so only a fence protects your data");
+	line_say("unless your storage has a fence, stop the holder's process");
 }
 
 void overlap_say_before(const struct overlap *o)
@@ -112,20 +113,25 @@ void overlap_say_before(const struct overlap *o)
 			 "until %s, or later if it extends the claim first",
 			 end);
 	say_protection(o);
-	line_say("unless your storage has a fence, stop the holder's process");
 }
 
-void overlap_say_after(const struct overlap *o)
+void overlap_say_after(const struct overlap *o, bool has_warned)
 {
 	char end[96];
 
 	end_format(final_lease_ms(o) + stopping_ms(o), end, sizeof(end));
+	if (has_warned) {
+		line_say("the former holder should have stopped by %s", end);
+		return;
+	}
 	if (o->has_sessions)
-		line_say("a holder that was not notified may keep running until %s. This covers "
-			 "its lease, and %g s to stop; a paused or slow holder can take longer",
-			 end, (double)stopping_ms(o) / 1000);
+		line_say(
+			"warning: a holder that was not notified may keep running until %s. This covers "
+			"its lease, and %g s to stop; a paused or slow holder can take longer",
+			end, (double)stopping_ms(o) / 1000);
 	else
-		line_say("the holder of the claim may keep running until %s", end);
+		line_say("warning: the holder of the claim may keep running until %s", end);
+	say_protection(o);
 }
 
 void overlap_describe(const struct overlap *o, json_t *j)

@@ -25,10 +25,11 @@ void overlap_add_unknown_hold(struct overlap *o);
 /* Notes the `lease_left_ms` of a reply that may have removed holders. 0: it is not known. */
 void overlap_answered(struct overlap *o, int64_t lease_left_ns);
 
-/* Warns before the request is sent. The holders can still renew their leases. */
+/* Warns a person who is about to confirm. The holders can still renew their leases. */
 void overlap_say_before(const struct overlap *o);
-/* These state the final bound, after the last reply. */
-void overlap_say_after(const struct overlap *o);
+/* These state the final bound, after the last reply. The first one adds the advice of the warning,
+ * unless that was shown. */
+void overlap_say_after(const struct overlap *o, bool has_warned);
 void overlap_describe(const struct overlap *o, json_t *j);
 
 #endif

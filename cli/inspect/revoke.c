@@ -11,11 +11,14 @@
 static struct {
 	bool yes;
 	const char *reason;
+	uint64_t token; /* 0: any holder */
 } options = {.reason = ""};
 
 static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.yes, "yes", "do not ask for confirmation"),
 	OPTION_TEXT(options.reason, "reason", "TEXT", "explanation to send to the holder"),
+	OPTION_NUMBER(options.token, "token", 1, INT64_MAX,
+		      "revoke only the holder with fencing token N"),
 	{0},
 };
 
@@ -136,9 +139,9 @@ static int confirm(struct revocation *v, struct arena *arena)
 			print_holder(v->cli->arguments[0], &lock->holders[i]);
 		overlap_add_holder(&v->overlap, &lock->holders[i]);
 	}
-	overlap_say_before(&v->overlap);
 	if (options.yes)
 		return 0;
+	overlap_say_before(&v->overlap);
 	if (!is_confirmed("This may interrupt the holder's work. Revoke the lock?"))
 		return EXIT_NOBODY;
 	return v->overlap.has_claims ? claims_refresh(v, arena) : 0;
@@ -183,7 +186,7 @@ static int report(const struct revocation *v)
 	if (c->json)
 		status = print_report(v, revoked);
 	else if (revoked == 0 && holders > 0)
-		say("%s: that holder has released the lock meanwhile; nothing was changed", path);
+		say("%s: that holder no longer holds the lock; nothing was changed", path);
 	else if (revoked == 0)
 		say("%s: nobody holds this lock", path);
 	else if (!v->overlap.has_sessions)
@@ -192,11 +195,35 @@ static int report(const struct revocation *v)
 		    path, left);
 	else
 		say_revoked(path, &v->seen);
-	if (revoked > 0 && !c->json)
-		overlap_say_after(&v->overlap);
+	if (revoked > 0 && (options.yes || !c->json))
+		overlap_say_after(&v->overlap, !options.yes);
 	if (holders == 0)
 		hint_at_locks_below(c, false);
 	return revoked == 0 ? EXIT_NOBODY : status;
+}
+
+/* All holders of a shared lock have the same token. */
+static bool has_other_token(const struct revocation *v)
+{
+	const struct wire_lock_status *lock = &v->seen.status;
+
+	return options.token != 0 &&
+	       (lock->holder_count == 0 || lock->holders[0].fencing_token != options.token);
+}
+
+static int refuse_other_token(const struct revocation *v)
+{
+	const char *path = v->cli->arguments[0];
+
+	if (v->seen.status.holder_count == 0)
+		say("%s: nobody holds this lock; nothing was changed", path);
+	else
+		say("%s: the lock is held with token %" PRIu64 ", not %" PRIu64
+		    "; nothing was changed",
+		    path, v->seen.status.holders[0].fencing_token, options.token);
+	if (v->cli->json)
+		(void)print_report(v, 0);
+	return EXIT_NOBODY;
 }
 
 static int revoke_main(const struct cli *c)
@@ -216,6 +243,8 @@ static int revoke_main(const struct cli *c)
 		return status;
 	lock_arena_init(&arena);
 	status = lock_fetch(c, v.master, bytes_of_text(c->arguments[0]), &arena, &v.seen);
+	if (status == 0 && has_other_token(&v))
+		status = refuse_other_token(&v);
 	if (status == 0)
 		status = confirm(&v, &arena);
 	if (status == 0)
@@ -240,7 +269,8 @@ const struct command command_revoke = {
 		   "A holder that is not notified may run beside the next one. The command\n"
 		   "prints until when. After the lock-delay, only a fence protects your data.\n"
 		   "\n"
-		   "The exit status is 1 if the lock is not held or you decline.\n",
+		   "The exit status is 1 if the lock is not held, if its token is not the one\n"
+		   "given with --token, or if you decline.\n",
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

@@ -128,7 +128,7 @@ static void print_ended(const json_t *session, const json_t *held)
 	size_t i;
 	json_t *lock;
 
-	printf("session %" JSON_INTEGER_FORMAT " is ended: ",
+	printf("session %" JSON_INTEGER_FORMAT " has been ended: ",
 	       json_integer_value(json_object_get(session, "session")));
 	print_text_of(session, "principal");
 	printf(" at ");
@@ -181,16 +181,14 @@ static int end_and_show(const struct cli *c, struct chubby_operator *o, uint64_t
 		overlap_add_unknown_hold(&overlap);
 	/* Not every lock of a ZooKeeper client is known to the cell as a lock. */
 	may_hold = overlap.hold_count > 0 || overlap.has_guests;
-	if (status == 0 && may_hold)
-		overlap_say_before(&overlap);
 	if (status == 0)
 		status = end_session(c, o, id, &overlap);
 	if (status == 0)
 		status = locks_of(c, o, (struct held_locks){.held = held});
 	if (status == 0 && !c->json)
 		print_ended(session, held);
-	if (status == 0 && !c->json && may_hold)
-		overlap_say_after(&overlap);
+	if (status == 0 && may_hold)
+		overlap_say_after(&overlap, false);
 	if (status == 0 && c->json) {
 		overlap_describe(&overlap, session);
 		json_object_set(session, "held", held);
