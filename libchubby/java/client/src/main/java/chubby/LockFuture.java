@@ -29,11 +29,8 @@ import java.util.function.Function;
  * reach the lock only if this future has completed with it, and the lock is released only if not.
  */
 final class LockFuture extends CompletableFuture<FencedLock> {
-    private static final long RECHECK_FIRST_MS = 10;
-    private static final long RECHECK_MAX_MS = 1000;
-
     private final Threads threads;
-    /** Completes like this future, or earlier with the grant. */
+    /** Completes with the grant when it arrives, or like this future if that gets no grant. */
     private final CompletableFuture<FencedLock> offer = new CompletableFuture<>();
     private final Queue<CompletableFuture<?>> takers = new ConcurrentLinkedQueue<>();
     private final AtomicInteger waitingThreads = new AtomicInteger();
@@ -45,11 +42,9 @@ final class LockFuture extends CompletableFuture<FencedLock> {
         super.whenComplete((lock, failure) -> {
             if (!isGrant(lock)) {
                 giveUp.run();
-            }
-            takers.clear();
-            if (!offer.isDone()) {
                 relayTo(offer);
             }
+            takers.clear();
         });
     }
 
@@ -58,19 +53,27 @@ final class LockFuture extends CompletableFuture<FencedLock> {
         grant = lock;
         review();
         if (!super.isDone()) {
-            offer.complete(lock);
-            recheck(RECHECK_FIRST_MS);
+            // This comes first, because a taker's executor may block the offer.
+            threads.pendingGrants.add(this);
+        } else if (isCompletedExceptionally() || super.join() != lock) {
+            return false;
         }
-        return !super.isDone() || !isCompletedExceptionally() && super.join() == lock;
+        offer.complete(lock);
+        return true;
     }
 
-    /** A new stage must not wait for a slow taker, but allOf() and anyOf() call no method here. */
-    private void recheck(long delayMs) {
-        review();
-        if (!super.isDone()) {
-            threads.owner.later(delayMs,
-                    () -> threads.signal(() -> recheck(Math.min(2 * delayMs, RECHECK_MAX_MS))));
+    /** Lets a worker deliver the grant to a new stage. Returns false if that is not needed yet. */
+    boolean recheck() {
+        if (hasOtherStages() && !super.isDone()) {
+            threads.signal(this::deliver);
+            return true;
         }
+        return super.isDone();
+    }
+
+    private boolean hasOtherStages() {
+        // The constructor adds one dependent.
+        return getNumberOfDependents() > 1;
     }
 
     /** Cancels the future or delivers the grant, unless that depends on a pending taker. */
@@ -78,9 +81,7 @@ final class LockFuture extends CompletableFuture<FencedLock> {
         if (super.isDone()) {
             return;
         }
-        // The constructor adds one dependent.
-        boolean isWanted = takers.isEmpty() || waitingThreads.get() > 0
-                || getNumberOfDependents() > 1;
+        boolean isWanted = takers.isEmpty() || waitingThreads.get() > 0 || hasOtherStages();
         boolean isPending = false;
         for (CompletableFuture<?> taker : takers) {
             if (!taker.isDone()) {
@@ -92,14 +93,14 @@ final class LockFuture extends CompletableFuture<FencedLock> {
         if (isWanted) {
             deliver();
         } else if (!isPending) {
-            completeExceptionally(new CancellationException(
+            super.completeExceptionally(new CancellationException(
                     "the wait has ended, because every stage that takes the lock has failed"));
         }
     }
 
-    private void deliver() {
+    void deliver() {
         if (grant != null && !super.isDone()) {
-            complete(grant);
+            super.complete(grant);
         }
     }
 
@@ -114,12 +115,33 @@ final class LockFuture extends CompletableFuture<FencedLock> {
         return target;
     }
 
+    // ---- completion by the application, which has no effect once the grant has arrived ----
+
+    @Override
+    public boolean complete(FencedLock value) {
+        return grant == null && super.complete(value);
+    }
+
+    @Override
+    public boolean completeExceptionally(Throwable failure) {
+        requireNonNull(failure);
+        return grant == null && super.completeExceptionally(failure);
+    }
+
+    @Override
+    public boolean cancel(boolean mayInterrupt) {
+        return grant == null ? super.cancel(mayInterrupt) : isCancelled();
+    }
+
     // ---- reading the result ----
 
     @Override
     public boolean isDone() {
-        review();
-        deliver();
+        // A delivery would run the other stages on the polling thread, so a worker makes it.
+        if (!hasOtherStages()) {
+            review();
+            deliver();
+        }
         return super.isDone();
     }
 

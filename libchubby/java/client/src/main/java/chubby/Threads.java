@@ -21,6 +21,7 @@ final class Threads extends Recoverable {
     final Reports reports = new Reports(this);
     /** This is separate, so that a slow observer does not delay the warning about a lost lock. */
     final Reports observations = new Reports(this);
+    final PendingGrants pendingGrants = new PendingGrants(this);
 
     private final Set<Thread> made = ConcurrentHashMap.newKeySet();
     private final ExecutorService pool =
@@ -215,6 +216,7 @@ final class Threads extends Recoverable {
     }
 
     void close(Deadline deadline) {
+        pendingGrants.close();
         EventLoop used = owner.call(this::shutDown);
         if (used != null) {
             used.release();

@@ -7,6 +7,7 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -201,12 +202,76 @@ class LockFutureTest {
     }
 
     @Test
+    void completionAfterTheGrantChangesNothing() {
+        LockFuture future = begin();
+        future.thenAcceptAsync(received::add, queued::add);
+        assertTrue(future.grant(lock));
+        assertFalse(future.cancel(true));
+        assertFalse(future.complete(null));
+        assertFalse(future.completeExceptionally(new TimeoutException()));
+        queued.forEach(Runnable::run);
+        assertEquals(List.of(lock), received);
+        assertFalse(hasGivenUp);
+    }
+
+    @Test
+    void aBlockingExecutorCausesNoTimeoutAndDelaysNoOtherStage() {
+        LockFuture future = begin();
+        future.thenAcceptAsync(received::add, task -> {
+            // The JDK has one timer thread, so the second timeout follows the first.
+            future.orTimeout(1, MILLISECONDS);
+            new CompletableFuture<>().completeOnTimeout(null, 2, MILLISECONDS).join();
+            CompletableFuture.allOf(future).orTimeout(HANG.toMillis(), MILLISECONDS).join();
+            task.run();
+        });
+        assertTrue(future.grant(lock));
+        assertEquals(List.of(lock), received);
+    }
+
+    @Test
+    void pollingRunsNoCallback() throws Exception {
+        for (int round = 0; round < 400; round++) {
+            LockFuture future = begin();
+            CompletableFuture<Thread> stage = (round % 2 == 0 ? future : future.copy())
+                    .thenApply(held -> Thread.currentThread());
+            threads.run(() -> future.grant(lock));
+            while (future.getNow(null) == null) {
+                Thread.onSpinWait();
+            }
+            assertNotSame(Thread.currentThread(), stage.get());
+        }
+    }
+
+    @Test
+    void pollingLeavesALateStageToAWorker() throws Exception {
+        LockFuture future = begin();
+        future.thenAcceptAsync(received::add, queued::add);
+        assertTrue(future.grant(lock));
+        CompletableFuture<Thread> late = future.copy().thenApply(held -> Thread.currentThread());
+        waitFor("the delivery", future::isDone);
+        assertNotSame(Thread.currentThread(), late.get());
+    }
+
+    @Test
+    void aLateStageCompletesAfterTheClientIsClosed() throws Exception {
+        List<LockFuture> futures = List.of(begin(), begin(), begin());
+        futures.forEach(future -> future.thenAcceptAsync(received::add, queued::add));
+        futures.get(0).grant(lock);
+        futures.get(1).grant(lock);
+        CompletableFuture<?> before = CompletableFuture.allOf(futures.get(0));
+        threads.close(Deadline.after(HANG));
+        futures.get(2).grant(lock);
+        CompletableFuture.allOf(before, futures.get(1), futures.get(2)).get();
+    }
+
+    @Test
     void aCallbackNeverReceivesAReleasedLock() {
         LockFuture future = begin();
         CompletableFuture<?> accepted = future.thenAcceptAsync(received::add, queued::add);
         CompletableFuture<?> handled = future.handleAsync((held, failure) -> failure, queued::add);
         assertTrue(future.grant(lock));
-        assertTrue(future.cancel(false));
+        // This stands for a cancellation that races with the grant.
+        future.obtrudeException(new CancellationException());
         queued.forEach(Runnable::run);
         assertTrue(hasGivenUp && accepted.isCompletedExceptionally());
         assertEquals(List.of(), received);
