@@ -519,6 +519,17 @@ const char *operator_trouble(const struct chubby *cell)
 	return atomic_load(&cell->expired) ? cell->end_message : shortage_message(cell->shortage);
 }
 
+void outage_explain(struct chubby *cell, char *text, size_t size_bytes)
+{
+	const char *cause = shortage_message(cell->shortage);
+
+	pthread_mutex_lock(&cell->users_mutex);
+	if (cause == NULL)
+		cause = cell->refusal[0] != '\0' ? cell->refusal : cell->connect_trouble;
+	snprintf(text, size_bytes, "%s", cause);
+	pthread_mutex_unlock(&cell->users_mutex);
+}
+
 bool operator_awaits_server(const struct chubby *cell)
 {
 	return atomic_load(&cell->awaits_server);

@@ -17,6 +17,9 @@ void disconnect_within(struct chubby *cell, int64_t wait_ns);
  * cell; NULL: neither. The text stays until chubby_disconnect(). */
 const char *operator_trouble(const struct chubby *cell);
 
+/* Writes why no master can be reached at present, or an empty text if no cause is known. */
+void outage_explain(struct chubby *cell, char *text, size_t size_bytes);
+
 /* Whether the session is waiting to begin at a server that has accepted its connection. */
 bool operator_awaits_server(const struct chubby *cell);
 

@@ -177,6 +177,25 @@ static void refusal_publish(struct chubby *cell)
 	pthread_mutex_unlock(&cell->users_mutex);
 }
 
+/* The text outlasts a session that never began, for callers that continue in a new one. */
+static void connect_trouble_publish(struct chubby *cell)
+{
+	const enum session_state state = session_state(cell->session);
+
+	if (state != SESSION_CONNECTING &&
+	    (state == SESSION_CLOSED || cell->connect_trouble[0] == '\0'))
+		return;
+	pthread_mutex_lock(&cell->users_mutex);
+	cell->connect_trouble[0] = '\0';
+	if (state == SESSION_CONNECTING) {
+		char text[CALL_MESSAGE_BYTES];
+
+		session_trouble(cell->session, text, sizeof(text));
+		failure_keep(cell, cell->connect_trouble, bytes_of_text(text));
+	}
+	pthread_mutex_unlock(&cell->users_mutex);
+}
+
 static void publish(struct chubby *cell)
 {
 	bool safe = session_state(cell->session) == SESSION_SAFE;
@@ -190,6 +209,7 @@ static void publish(struct chubby *cell)
 	atomic_store_explicit(&cell->awaits_server, session_awaits_server(cell->session),
 			      memory_order_relaxed);
 	refusal_publish(cell);
+	connect_trouble_publish(cell);
 }
 
 /* Starts to create or remove a session file if a session has begun or ended. */

@@ -21,6 +21,8 @@
 /* After one timeout, a program that is shutting down does not wait as long again. */
 #define CONFIRM_AGAIN_MS 250
 #define BACKOFF_MAX_NS NS_PER_S
+/* A younger connection has not tried its servers yet, so its lack of a master means nothing. */
+#define FIRST_ATTEMPT_NS (200 * NS_PER_MS)
 #define SLEEP_MAX_NS (3600 * NS_PER_S)
 
 static void bell_ring(struct chubby_client *c)
@@ -57,6 +59,7 @@ enum chubby_code hold_connection_get(struct chubby_client *c,
 
 		k = mem_zalloc(sizeof(*k));
 		k->client = c;
+		k->began_ns = clock_now_ns();
 		code = chubby_config_connect_start(c->config, on_session, k, &k->cell, ret_error);
 		if (code != CHUBBY_OK) {
 			free(k);
@@ -74,11 +77,21 @@ static bool connection_is_spent(const struct hold_connection *k)
 	return k->users == 0 && chubby_session_is_expired(k->cell);
 }
 
+static void outage_note(struct hold_connection *k)
+{
+	struct chubby_error *outage = &k->client->outage;
+
+	if (chubby_session_is_safe(k->cell) || clock_now_ns() - k->began_ns >= FIRST_ATTEMPT_NS)
+		outage_explain(k->cell, outage->message, sizeof(outage->message));
+}
+
 void hold_connection_put(struct hold_connection *k)
 {
 	k->users--;
-	if (connection_is_spent(k))
-		bell_ring(k->client);
+	if (!connection_is_spent(k))
+		return;
+	outage_note(k); /* A call may time out just after the next connection has begun. */
+	bell_ring(k->client);
 }
 
 int64_t hold_connection_timeout_ms(const struct hold_connection *k)
@@ -136,6 +149,13 @@ void hold_client_warn(struct chubby_client *c, const struct chubby_error *e, int
 		complain("libchubby", "%s (still trying)", e->message);
 		c->has_warned = true;
 	}
+}
+
+const char *hold_client_cause(struct chubby_client *c, const char *otherwise)
+{
+	if (c->connections != NULL)
+		outage_note(c->connections);
+	return c->outage.message[0] != '\0' ? c->outage.message : otherwise;
 }
 
 int64_t hold_backoff_next(int64_t backoff_ns)

@@ -70,6 +70,9 @@ static enum chubby_code errand_try(struct errand *e, struct chubby_client *c, in
 	pthread_mutex_lock(&c->mutex);
 	if (code == CHUBBY_UNAVAILABLE && chubby_session_is_refused(k->cell, ret_error))
 		code = ret_error->code;
+	else if (code == CHUBBY_UNAVAILABLE && clock_now_ns() >= until_ns)
+		error_report(ret_error, code, "%s %.100s: %s", e->recipe.kind, e->recipe.path,
+			     hold_client_cause(c, "no master answered in time"));
 	hold_connection_put(k);
 	return code;
 }

@@ -69,7 +69,8 @@ static enum chubby_code guarded(struct chubby_hold *h, struct attempt *a, struct
 		return attempt_fail(a, CHUBBY_OUTCOME_UNKNOWN,
 				    "%s; the write takes effect under this lock, or not at all",
 				    h->step == HOLD_STEP_HELD
-					    ? "the cell has not answered in time"
+					    ? hold_client_cause(h->client,
+								"the cell has not answered in time")
 					    : "the hold ended before the cell had answered");
 	/* A call that may have taken effect does not fail with the codes of an ended session. */
 	if ((code != CHUBBY_OK && failed == 0) || code == CHUBBY_SESSION_EXPIRED ||

@@ -168,7 +168,7 @@ static enum chubby_code news_take(struct chubby_follower *f, struct chubby_conte
 		return error_report(ret_error, CHUBBY_DEADLINE_EXCEEDED, "follow %.100s: %s", path,
 				    k != NULL && chubby_session_is_safe(k->cell)
 					    ? "no change in that time"
-					    : "waiting for a master");
+					    : hold_client_cause(f->client, "waiting for a master"));
 	f->has_news = false;
 	if (f->latest.error.code != CHUBBY_OK)
 		return error_report(ret_error, f->latest.error.code, "%s", f->latest.error.message);

@@ -252,8 +252,8 @@ static enum chubby_hold_state state_report(const struct chubby_hold *h,
 	if (h->connection != NULL && chubby_session_is_safe(h->connection->cell))
 		error_report(ret_error, CHUBBY_BUSY, "lock %.100s: waiting for the lock", h->path);
 	else
-		error_report(ret_error, CHUBBY_UNAVAILABLE, "lock %.100s: waiting for a master",
-			     h->path);
+		error_report(ret_error, CHUBBY_UNAVAILABLE, "lock %.100s: %s", h->path,
+			     hold_client_cause(h->client, "waiting for a master"));
 	return CHUBBY_HOLD_WAITING;
 }
 

@@ -41,6 +41,7 @@ struct hold_connection {
 	struct chubby_client *client;
 	struct chubby *cell; /* owned */
 	uint32_t users;
+	int64_t began_ns;
 	atomic_uint lapses;      /* how often its lease has run out */
 	int64_t silent_until_ns; /* A release was not confirmed shortly before this time. */
 	struct hold_connection *next;
@@ -62,6 +63,7 @@ struct chubby_client {
 	struct hold_connection *connections; /* owned; the newest first */
 	struct chubby_hold *holds;           /* borrowed from the application */
 	struct errand *errands;              /* borrowed; reads and followers */
+	struct chubby_error outage;          /* Its message is the latest known cause, or empty. */
 
 	pthread_mutex_t news_mutex; /* guards the next list; nothing else is locked under it */
 	struct chubby_hold *news;   /* the holds that callbacks have left to the thread */
@@ -140,6 +142,9 @@ void hold_timer_set(struct chubby_hold *h, int64_t due_ns);
 bool hold_client_retries(const struct chubby_client *c, enum chubby_code code, int64_t until_ns);
 /* Explains once why a wait without a limit does not end. */
 void hold_client_warn(struct chubby_client *c, const struct chubby_error *e, int64_t until_ns);
+/* Returns why no master answers, such as a wrong address, or `otherwise` if no cause is known. The
+ * text is valid until the mutex is released. */
+const char *hold_client_cause(struct chubby_client *c, const char *otherwise);
 int64_t hold_backoff_next(int64_t backoff_ns);
 /* Gets a connection that has not expired. */
 enum chubby_code hold_connection_get(struct chubby_client *c,

@@ -164,9 +164,9 @@ static enum chubby_code master_missing(struct chubby_hold *h)
 {
 	if (h->connection != NULL && chubby_session_is_refused(h->connection->cell, &h->error))
 		return h->error.code;
-	return error_report(&h->error, CHUBBY_UNAVAILABLE,
-			    "lock %.100s: no master answered in time; check `chubby status`",
-			    h->path);
+	return error_report(&h->error, CHUBBY_UNAVAILABLE, "lock %.100s: %s", h->path,
+			    hold_client_cause(h->client,
+					      "no master answered in time; check `chubby status`"));
 }
 
 /* Hands the grant to the application. After an outage, it can arrive before the new lease. */

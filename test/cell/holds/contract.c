@@ -4,6 +4,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -510,6 +511,33 @@ static void followers(void)
 }
 
 /* The case `lapse` has the last row for holds. */
+static bool names_cause(void)
+{
+	const char *cause = getenv("CAUSE");
+
+	return cause != NULL && strstr(error.message, cause) != NULL;
+}
+
+static void wrong_address(void)
+{
+	struct chubby_contents value;
+	struct chubby_follower *f;
+	struct chubby_hold *h;
+
+	h = take(client, PATH, WITH(.background = true));
+	WANT_OK(chubby_follower_new(client, CHUBBY_FOLLOW_FILE, PATH, &f, &error));
+	WANT_CODE(chubby_client_read(client, PATH, 0, &value, &error), CHUBBY_UNAVAILABLE);
+	WANT(names_cause());
+	WANT_STATE(h, 0, CHUBBY_HOLD_WAITING, CHUBBY_UNAVAILABLE);
+	WANT(names_cause());
+	WANT_CODE(chubby_follower_next(f, 0, &value, NULL, &error), CHUBBY_DEADLINE_EXCEEDED);
+	WANT(names_cause());
+	chubby_follower_free(f);
+	chubby_hold_free(h);
+	WANT_CODE(attempt(rival, 0, WITH(.address = "a")), CHUBBY_UNAVAILABLE);
+	WANT(names_cause());
+}
+
 static void opposite_values(void)
 {
 	struct chubby_acquire_options o = {.wait_ms = CHUBBY_WAIT_FOREVER};
@@ -553,6 +581,7 @@ int main(int argc, char **argv)
 	} cases[] = {
 		{"arguments", arguments},
 		{"files", files},
+		{"wrong_address", wrong_address},
 		{"followers", followers},
 		{"opposite_values", opposite_values},
 		{"unheard_write", unheard_write},

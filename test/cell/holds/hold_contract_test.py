@@ -1,4 +1,6 @@
 """The functions of chubby_hold.h do what the header says, and cost no more than chubby_lock()."""
+import socket
+
 import hold_cell
 from lib import cell as cells
 from lib import cases
@@ -35,6 +37,16 @@ def frozen_cell():
 def arguments():
     """invalid arguments are refused, and a client connects only when it acquires"""
     check("arguments")
+
+
+@case
+def wrong_address():
+    """every call that waits for a master names the server that it cannot use"""
+    with cells.Cell(1, by_hand=True, tls=True) as c, socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        refusing = f"127.0.0.1:{unused.getsockname()[1]}"
+        hold_cell.play(c, "hold_contract", "wrong_address", CHUBBY_SERVERS=refusing, CAUSE=refusing)
+        hold_cell.play(c, "hold_contract", "wrong_address", CHUBBY_TLS="", CAUSE="TLS")
 
 
 @case
