@@ -3,7 +3,7 @@
  *
  * Nodes are deleted in batches, each in one instant. The cell deletes no node whose lock is held,
  * however late it was granted: such a node leaves its batch and stays,
- * and so do the directories above it.
+ * and so do the directories above it. An election that stays keeps its leader's address.
  */
 #include "files.h"
 
@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "common/election.h"
 
 #define PURGE_ARENA_BYTES ((size_t)1 << 20)
 
@@ -195,12 +196,32 @@ static bool znodes_remove(struct removal *r, const char *path)
 	return false;
 }
 
+/* Deletes a leader's address only together with the directory, which the cell refuses while the
+ * election is held. Returns false if they stay. */
+static bool election_remove(struct removal *r, const char *path, const char *address)
+{
+	const struct chubby_op ops[] = {{.kind = CHUBBY_OP_DELETE, .path = address},
+					{.kind = CHUBBY_OP_DELETE, .path = path}};
+	size_t failed = CHUBBY_MULTI_NO_OP;
+	struct chubby_error e;
+
+	if (chubby_multi(r->cell, ops, 2, NULL, &failed, &e) == CHUBBY_OK) {
+		r->removed += 2;
+		return true;
+	}
+	if (failed < 2)
+		return !node_stays(r, ops[failed].path, &e);
+	removal_end(r, &e);
+	return false;
+}
+
 /* Removes what is in a directory. Returns false if something stays. Paths are at most 128 names
  * deep, and so is this recursion. */
 static bool empty(struct removal *r, const char *path)
 {
 	struct batch *b = mem_zalloc(sizeof(*b));
 	struct chubby_dir dir = {0};
+	char *address = NULL;
 	bool all;
 
 	b->stays = !list(r, path, &dir);
@@ -218,10 +239,15 @@ static bool empty(struct removal *r, const char *path)
 			b->stays = true;
 			continue;
 		}
-		batch_add(r, b, child);
+		if (dir.entries[i].stat.ephemeral &&
+		    strcmp(dir.entries[i].name, ELECTION_ADDRESS_NAME) == 0)
+			address = child;
+		else
+			batch_add(r, b, child);
 	}
 	batch_remove(r, b);
-	all = !b->stays && !r->over;
+	all = !b->stays && !r->over && (address == NULL || election_remove(r, path, address));
+	free(address);
 	chubby_dir_free(&dir);
 	free(b);
 	return all;
@@ -339,6 +365,7 @@ const struct command command_rm = {
 	.summary = "remove a file or an empty directory",
 	.details = "With -r, nodes are removed in batches, children first. Locked nodes and\n"
 		   "their parent directories are kept, and the exit status is then 1.\n"
+		   "An election that is kept also keeps its leader's address.\n"
 		   "For an administrator, -r also removes unused ZooKeeper roots.\n"
 		   "Without -r, removing a queue job that a worker is processing waits up to\n"
 		   "--timeout for that attempt to end.\n",

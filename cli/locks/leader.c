@@ -1,4 +1,5 @@
 /* chubby leader: prints the address of an election's leader. */
+#include "common/election.h"
 #include "wire/path.h"
 #include "locks.h"
 
@@ -12,8 +13,9 @@ static const struct option_row option_rows[] = {
 	{0},
 };
 
-/* Prints the address, and frees it. */
-static int leader_print(const struct cli *c, struct chubby_contents *address, uint64_t token)
+/* Prints the address, and frees it. `is_unannounced`: the election is held without an address. */
+static int leader_print(const struct cli *c, struct chubby_contents *address, uint64_t token,
+			bool is_unannounced)
 {
 	const struct bytes text = {address->data, address->size_bytes};
 	int status = 0;
@@ -29,6 +31,8 @@ static int leader_print(const struct cli *c, struct chubby_contents *address, ui
 			json_object_set_new(j, "address", json_of_bytes(text));
 		else if (token != 0)
 			json_set_exact(j, "address", text);
+		if (is_unannounced)
+			json_object_set_new(j, "held_without_address", json_true());
 		status = options.follow ? print_json_line(j) : print_json(j);
 	} else if (token != 0 || options.follow) {
 		/* An empty line means that nobody leads. */
@@ -36,6 +40,10 @@ static int leader_print(const struct cli *c, struct chubby_contents *address, ui
 									   : text);
 		putchar('\n');
 		status = fflush(stdout) != 0 ? output_failed() : 0;
+	} else if (is_unannounced) {
+		say("%s: the election is held, but its leader has no published address (`chubby who` "
+		    "shows the holder; if this persists, restart it)",
+		    c->arguments[0]);
 	} else {
 		say("%s: nobody leads", c->arguments[0]);
 	}
@@ -74,12 +82,12 @@ static int leaders_show(struct holding *h, struct following *f)
 		return failure(&e);
 	if (chubby_election_get_leader(f->election, &f->address, &f->token, &e) != CHUBBY_OK)
 		return holder_failure(h, &e);
-	status = leader_print(h->cli, &f->address, f->token);
+	status = leader_print(h->cli, &f->address, f->token, false);
 	while (status == 0) {
 		enum chubby_code code = holder_call(h, &next, &e);
 
 		if (code == CHUBBY_OK)
-			status = leader_print(h->cli, &f->address, f->token);
+			status = leader_print(h->cli, &f->address, f->token, false);
 		else if (h->is_unread)
 			status = 1;
 		/* This session has no handle, so it outlasts any time without a master. */
@@ -125,7 +133,9 @@ static int leader_main(const struct cli *c)
 	    chubby_election_get_leader(f.election, &f.address, &f.token, &e) != CHUBBY_OK) {
 		status = failure(&e);
 	} else {
-		status = leader_print(c, &f.address, f.token);
+		status = leader_print(c, &f.address, f.token,
+				      f.token == 0 &&
+					      election_lacks_address(cell, c->arguments[0]));
 		if (f.token == 0)
 			status = EXIT_NOBODY;
 	}

@@ -466,7 +466,7 @@ static void look_at_certificate(const struct diagnosis *p, const struct asked *a
 	     left_s < 0 ? "expired" : "expires", text);
 }
 
-static void report_principal(void *findings, const char *about, const char *advice, char *text)
+static void report_finding(void *findings, const char *about, const char *advice, char *text)
 {
 	find(findings, advice != NULL ? VERDICT_NOTE : VERDICT_OK, about, advice, "%s", text);
 	free(text);
@@ -482,7 +482,7 @@ static void look_at_clients(const struct diagnosis *p, struct findings *f)
 		find(f, is_due ? VERDICT_NOTE : VERDICT_OK, "clients",
 		     is_due ? doctor_clients_advice : NULL, "%s", text);
 	free(text);
-	doctor_principals(p->asked, p->count, report_principal, f);
+	doctor_principals(p->asked, p->count, report_finding, f);
 	end_part(f, "clients", NULL);
 }
 
@@ -749,7 +749,8 @@ static void look_at_restore(const struct diagnosis *p, struct findings *f)
 
 /* Without certificates, no ACL can tell clients apart. An open root is a choice, and not a
  * fault. */
-static void look_at_access(const struct diagnosis *p, struct findings *f)
+/* Returns whether the caller is an administrator of a cell with TLS. */
+static bool look_at_access(const struct diagnosis *p, struct findings *f)
 {
 	bool is_administrator = false;
 	const enum root_access access =
@@ -777,6 +778,17 @@ static void look_at_access(const struct diagnosis *p, struct findings *f)
 	free(open);
 	free(unchecked);
 	end_part(f, "access", access == ROOT_CLOSED ? "the root directory has ACLs" : NULL);
+	return is_administrator;
+}
+
+static void look_at_nodes(const struct diagnosis *p, struct findings *f)
+{
+	const bool may_read_all = look_at_access(p, f) ||
+				  p->known->reply.status.certificate_until_unix_s == 0;
+
+	if (may_read_all && status_leads(p->known))
+		doctor_elections(p->known, p->timeout_ns, report_finding, f);
+	end_part(f, "elections", NULL);
 }
 
 /* ---- gateways ------------------------------------------------------------------------------- */
@@ -1043,7 +1055,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 		look_at_distance(p, f);
 		look_at_usage(p, f);
 		look_at_quotas(p, f);
-		look_at_access(p, f);
+		look_at_nodes(p, f);
 		look_at_restore(p, f);
 		look_at_each(p, f);
 		look_at_clients(p, f);
@@ -1091,9 +1103,9 @@ const struct command command_doctor = {
 	.summary = "diagnose problems and suggest fixes",
 	.details = "Checks redundancy, capacity, versions, clocks, disks, open-file limits,\n"
 		   "certificates, web ports, name resolution and file corruption on all\n"
-		   "replicas. Also checks the gateways, this machine's clock and\n"
-		   "$CHUBBY_SESSION_DIR. If the cell is not committing writes, reports the\n"
-		   "likely replica and cause.\n"
+		   "replicas. Also checks the gateways, the addresses of elections, this\n"
+		   "machine's clock and $CHUBBY_SESSION_DIR. If the cell is not committing\n"
+		   "writes, reports the likely replica and cause.\n"
 		   "\n"
 		   "Exit status: 0 if healthy, 1 if there is a problem, 69 if no replica\n"
 		   "responds.\n",

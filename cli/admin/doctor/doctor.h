@@ -29,6 +29,10 @@ typedef void doctor_reporter(void *context, const char *about, const char *advic
 void doctor_principals(const struct asked *asked, uint32_t count, doctor_reporter *report,
 		       void *context);
 
+/* Reports the held elections without an address that it finds within the timeout. */
+void doctor_elections(const struct asked *master, int64_t timeout_ns, doctor_reporter *report,
+		      void *context);
+
 /* Returns why session files do not work in the directory, or NULL; the caller frees the result. If
  * the disk hangs, a thread keeps using `directory`. */
 char *doctor_session_files_problem(char *directory);

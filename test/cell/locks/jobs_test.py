@@ -10,6 +10,7 @@ import time
 from lib import cases
 from lib import cell as cells
 from lib.cases import case
+from lib.doctor import doctor, found
 
 AREA = "/ls/local/jobs"
 
@@ -52,6 +53,44 @@ def remove_tree(c):
     assert c.chubby("rm", "-r", AREA, check=False).returncode == 2
     r = c.chubby("rm", "-r", "/ls/local", check=False)
     assert r.returncode == 64 and "root stays" in r.stderr, r
+
+
+@case
+def remove_election(c):
+    """rm -r keeps the address of a held election; leader and doctor report a missing one"""
+    app = "/ls/local/app"
+    path, plain = f"{app}/election", "/ls/local/locked-directory"
+    c.chubby("mkdir", plain)
+    holders = [start(c, "lock", "--owner", "backup", plain, "--", "sleep", "60")]
+    try:
+        cells.wait_for("the lock", lambda: c.chubby("who", plain, check=False).returncode == 0)
+        holders.append(start(c, "elect", "-p", "--address", "db1", path, "--", "sleep", "60"))
+        cells.wait_for("a leader", lambda: c.chubby("leader", path, check=False).stdout)
+        c.chubby("put", f"{path}/note", "x")
+        r = c.chubby("rm", "-r", "--json", app, check=False)
+        assert r.returncode == 1 and f"{path} stays" in r.stderr, r
+        assert json.loads(r.stdout) == {"path": app, "removed": 1, "held": 1}, r.stdout
+        assert c.chubby("leader", path).stdout == "db1\n"
+        c.chubby("rm", f"{path}/leader")
+        c.refuses(1, "is held, but its leader has no published address", "leader", path)
+        told = json.loads(c.chubby("leader", "--json", path, check=False).stdout)
+        assert told["held_without_address"] and told["address"] is None, told
+        (note,) = cells.wait_for("a finding", lambda: found(doctor(c)[2], "elections", "note"))
+        assert note["finding"].startswith(f"{path} is held"), note
+    finally:
+        for p in holders:
+            p.terminate()
+            p.communicate(timeout=30)
+    c.refuses(1, "nobody leads", "leader", path)
+    assert not found(doctor(c)[2], "elections", "note")
+    # An address file does not protect a directory whose lock is free.
+    member = start(c, "register", "--name", "leader", path, "value")
+    try:
+        cells.wait_for("the file", lambda: there(c, f"{path}/leader"))
+        member.send_signal(signal.SIGSTOP)
+        assert json.loads(c.chubby("rm", "-r", "--json", app).stdout)["removed"] == 3
+    finally:
+        member.kill()
 
 
 @case
