@@ -1,6 +1,8 @@
 /* chubby who: shows who holds one lock, and who waits for it. */
 #include "inspect.h"
 
+#include <inttypes.h>
+
 #include "base/check.h"
 #include "base/clock.h"
 #include "line.h"
@@ -75,6 +77,16 @@ static void hint_if_parent(const struct cli *c, const struct chubby_stat *s, boo
 		line_say("`chubby history --recursive %s` shows their history", c->arguments[0]);
 }
 
+/* The contents are not printed, because they may be large, binary or secret. */
+static void hint_if_contents(const struct cli *c, const struct chubby_stat *s)
+{
+	if (s->size_bytes > 0)
+		line_say("the node has contents (%" PRIu32
+			 " byte%s), which a library such as ShedLock "
+			 "may use as its own lock; `chubby cat %s` shows them",
+			 s->size_bytes, s->size_bytes == 1 ? "" : "s", c->arguments[0]);
+}
+
 /* Shows a free directory with the workers that wait for its jobs, whom only a session can list. */
 static int who_show_line(struct chubby_handle *h, struct lock_view v)
 {
@@ -132,6 +144,7 @@ static int who_free(const struct cli *c, struct lock_view v)
 				 ? who_show_line(h, v)
 				 : who_show(&v);
 		hint_if_parent(c, &s, false);
+		hint_if_contents(c, &s);
 	}
 	chubby_disconnect(cell);
 	return status;

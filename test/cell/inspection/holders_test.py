@@ -88,6 +88,20 @@ def cycle():
 
 
 @case
+def free_with_contents():
+    """who mentions the contents of a free node, but does not print them"""
+    with sessions(1) as (c, (user,)):
+        c.chubby("put", A, "secret")
+        r = c.chubby("who", A, check=False)
+        assert (r.returncode, r.stdout) == (1, f"{A}  free\n") and "secret" not in r.stderr, r
+        says(r.stderr, "has contents (6 bytes)", f"`chubby cat {A}`")
+        acquire(user, A)
+        assert c.chubby("who", A).stderr == ""
+        c.chubby("lock", POOL, "--", "true")
+        assert c.chubby("who", POOL, check=False).stderr == ""
+
+
+@case
 def long_chain():
     """who follows 16 waits, and says where the chain continues"""
     with sessions(18) as (c, users):
