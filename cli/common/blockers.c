@@ -11,7 +11,6 @@
 #define ANSWER_NS NS_PER_S
 #define REPLY_MAX_BYTES ((size_t)16 << 20)
 #define SUMMARY_PAGES_MAX 8
-#define LINE_BYTES (80 - sizeof("chubby: "))
 
 /* The holders of a lock, or of all slots of a semaphore. */
 struct blockers {
@@ -138,8 +137,10 @@ static uint32_t slot_waiters_count(struct chubby_operator *o, const char *path, 
 
 void say_wrapped(const char *text)
 {
-	while (isatty(STDERR_FILENO) && strlen(text) > LINE_BYTES) {
-		const char *blank = memrchr(text, ' ', LINE_BYTES + 1);
+	const size_t line_bytes = terminal_columns(STDERR_FILENO) - sizeof("chubby: ");
+
+	while (isatty(STDERR_FILENO) && strlen(text) > line_bytes) {
+		const char *blank = memrchr(text, ' ', line_bytes + 1);
 
 		blank = blank != NULL ? blank : strchr(text, ' ');
 		if (blank == NULL)

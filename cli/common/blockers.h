@@ -13,7 +13,7 @@ enum blockers_of { BLOCKERS_OF_NOTHING, BLOCKERS_OF_LOCK, BLOCKERS_OF_SLOTS };
  * With `is_waiting`, it also says how many waiters are ahead of this process. */
 void blockers_report(struct chubby_operator *o, const char *path, enum blockers_of of,
 		     bool is_waiting);
-/* Does the same as say(), in lines of at most 80 columns on a terminal. */
+/* Does the same as say(), but wraps the text to the width of a terminal. */
 void say_wrapped(const char *text);
 
 #endif

@@ -132,6 +132,8 @@ void print_bytes(struct bytes b);
 void fprint_bytes(FILE *f, struct bytes b);
 /* Returns the width of a UTF-8 text, if each code point takes one column. */
 size_t text_columns(struct bytes b);
+/* Returns the width of the terminal at `fd`, or 80 if it does not report one. */
+size_t terminal_columns(int fd);
 const char *mode_name(enum wire_lock_mode mode);
 /* Writes "2026-11-21T04:05:06Z" into `text`. */
 void time_format(int64_t unix_ms, char *text, size_t size_bytes);

@@ -4,12 +4,16 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/os/complain.h"
 #include "base/formats/json.h"
 #include "base/utf8.h"
+
+#define COLUMNS_DEFAULT 80
+#define COLUMNS_MIN 40 /* leaves room for text after a prefix or an indent */
 
 static bool drops;
 
@@ -308,6 +312,15 @@ size_t text_columns(struct bytes b)
 	for (size_t i = 0; i < b.size; i++)
 		columns += (b.data[i] & 0xC0) != 0x80 ? 1 : 0;
 	return columns;
+}
+
+size_t terminal_columns(int fd)
+{
+	struct winsize screen = {0};
+
+	if (ioctl(fd, TIOCGWINSZ, &screen) != 0 || screen.ws_col == 0)
+		return COLUMNS_DEFAULT;
+	return screen.ws_col > COLUMNS_MIN ? screen.ws_col : COLUMNS_MIN;
 }
 
 const char *mode_name(enum wire_lock_mode mode)

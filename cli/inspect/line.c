@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/utf8.h"
 
-#define WIDTH 80
 /* Represents a space at which the line must not break. Sanitized text cannot contain it. */
 #define FIXED_SPACE '\1'
 
@@ -92,16 +91,17 @@ static size_t break_find(const char *text, size_t room)
 
 static void line_print(FILE *f, bool wraps, size_t indent)
 {
+	const size_t width = wraps ? terminal_columns(fileno(f)) : SIZE_MAX;
 	size_t margin = 0;
 
 	fputc('\0', line_stream());
 	CHECK(fflush(line.stream) == 0);
-	for (char *rest = line.text; *rest != '\0'; margin = indent) {
-		const size_t size = wraps ? break_find(rest, WIDTH - margin) : strlen(rest);
+	for (char *rest = line.text; *rest != '\0'; margin = indent < width ? indent : 0) {
+		const size_t size = wraps ? break_find(rest, width - margin) : strlen(rest);
 		const size_t columns = text_columns((struct bytes){(const uint8_t *)rest, size});
 
-		if (margin + columns > WIDTH)
-			margin = columns < WIDTH ? WIDTH - columns : 0;
+		if (margin + columns > width)
+			margin = columns < width ? width - columns : 0;
 		for (size_t i = 0; i < size; i++)
 			if (rest[i] == FIXED_SPACE)
 				rest[i] = ' ';

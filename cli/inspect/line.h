@@ -1,6 +1,6 @@
 /*
  * Builds one line of output at a time. A pipe gets the line unchanged. On a terminal it is wrapped
- * to 80 columns, preferably after a comma, and never inside a word, a path or a quoted command.
+ * to the width, preferably after a comma, and never inside a word, a path or a quoted command.
  */
 #ifndef CHUBBY_CLI_LINE_H
 #define CHUBBY_CLI_LINE_H

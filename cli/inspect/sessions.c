@@ -2,11 +2,14 @@
 #include "inspect.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "line.h"
 
 #define PAGE 256
+#define WHO_COLUMN 74
+#define WIDE_COLUMNS 120 /* A terminal of this width has room for the column WHO. */
 
 /* The hits and misses are what a client says, and may be any number. */
 static json_int_t json_count(uint64_t count)
@@ -79,19 +82,27 @@ static void print_session(FILE *f, const struct wire_session_status *s, int64_t 
 	fprintf(f, "\n");
 }
 
-/* On a terminal, the process gets its own line below the numbers. */
-static void print_session_narrow(const struct wire_session_status *s, const struct reply *page)
+static bool terminal_is_wide(void)
 {
+	return terminal_columns(STDOUT_FILENO) >= WIDE_COLUMNS;
+}
+
+/* On a narrow terminal, the process gets its own line below the numbers. */
+static void print_session_on_terminal(const struct wire_session_status *s, const struct reply *page)
+{
+	const bool is_wide = terminal_is_wide();
 	char age[32];
 
 	age_format(page->list_sessions.now_unix_ms - s->created_unix_ms, age, sizeof(age));
-	printf("%-18" PRIu64, s->session.n);
+	line_add("%-18" PRIu64, s->session.n);
 	if (page->list_sessions.inspection_version > 0)
-		printf(" %6" PRIu32 " %7" PRIu32, s->held_count, s->awaited_count);
+		line_add(" %6" PRIu32 " %7" PRIu32, s->held_count, s->awaited_count);
 	else
-		printf(" %6" PRIu32 " %7s", s->lock_count, "?");
-	printf(" %7" PRIu32 " %9.1fs %9.1fs %8s\n", s->handle_count, (double)s->lease_ns / NS_PER_S,
-	       (double)s->left_ns / NS_PER_S, age);
+		line_add(" %6" PRIu32 " %7s", s->lock_count, "?");
+	line_add(" %7" PRIu32 " %9.1fs %9.1fs %8s", s->handle_count, (double)s->lease_ns / NS_PER_S,
+		 (double)s->left_ns / NS_PER_S, age);
+	if (!is_wide)
+		line_end(0);
 	line_add("  ");
 	line_add_process(&(struct wire_lock_party){
 		.principal = s->principal, .host = s->host, .pid = s->pid, .command = s->command});
@@ -105,7 +116,7 @@ static void print_session_narrow(const struct wire_session_status *s, const stru
 		line_add("; cache: %" PRIu32 " %s, %" PRIu64 " hits, %" PRIu64 " misses%s",
 			 s->cached_count, s->cached_count == 1 ? "copy" : "copies", s->cache_hits,
 			 s->cache_misses, s->cache_left_ns > 0 ? ", in use" : "");
-	line_end(2);
+	line_end(is_wide ? WHO_COLUMN : 2);
 }
 
 static void listing_begin(const struct cli *c, const struct reply *page, struct json_list *list,
@@ -119,8 +130,9 @@ static void listing_begin(const struct cli *c, const struct reply *page, struct 
 		json_list_begin(list, json_pack("{s:I}", "now_unix_ms",
 						(json_int_t)page->list_sessions.now_unix_ms));
 	else if (line_is_for_terminal())
-		printf("%-18s %6s %7s %7s %10s %10s %8s\n", "SESSION",
-		       has_counts ? "HELD" : "LOCKS", "AWAITED", "HANDLES", "LEASE", "LEFT", "AGE");
+		printf("%-18s %6s %7s %7s %10s %10s %8s%s\n", "SESSION",
+		       has_counts ? "HELD" : "LOCKS", "AWAITED", "HANDLES", "LEASE", "LEFT", "AGE",
+		       terminal_is_wide() ? "  WHO" : "");
 	else
 		table_begin(table, columns, sizeof(columns) / sizeof(columns[0]));
 }
@@ -144,7 +156,7 @@ static int sessions_page(const struct cli *c, struct chubby_operator *o, struct 
 		if (c->json)
 			json_list_add(list, json_of_session(&reply, i));
 		else if (line_is_for_terminal())
-			print_session_narrow(s, &reply);
+			print_session_on_terminal(s, &reply);
 		else
 			print_session(table->rows, s, reply.list_sessions.now_unix_ms);
 	}

@@ -20,7 +20,6 @@
 #define LIMIT_DEFAULT 20
 #define LIMIT_NOT_GIVEN UINT64_MAX
 #define OTHER_LINES 11 /* of a screen: the headings and the notes */
-#define WIDTH 80
 #define PATH_COLUMN 48
 /* The waiters of semaphores and queues normally return to a new master within this time. */
 #define RETURN_MS 12000
@@ -344,16 +343,17 @@ static int ranking_print(const struct ranking *k, size_t shown)
 	return fflush(stdout) != 0 ? output_failed() : 0;
 }
 
-static size_t lines_of(struct bytes path)
+static size_t lines_of(struct bytes path, size_t width)
 {
 	const size_t columns = text_columns(path);
 
-	return path.size == 0 ? 0 : PATH_COLUMN + columns <= WIDTH ? 1 : 2 + columns / WIDTH;
+	return path.size == 0 ? 0 : PATH_COLUMN + columns <= width ? 1 : 2 + columns / width;
 }
 
 static size_t rows_shown(const struct ranking *k, bool refreshes)
 {
 	const uint64_t limit = options.limit == LIMIT_NOT_GIVEN ? LIMIT_DEFAULT : options.limit;
+	const size_t width = terminal_columns(STDOUT_FILENO);
 	struct winsize screen = {0};
 	size_t count = 0;
 
@@ -362,7 +362,8 @@ static size_t rows_shown(const struct ranking *k, bool refreshes)
 		return limit == 0 || limit > k->count ? k->count : limit;
 	for (size_t lines = OTHER_LINES; count < k->count && (count == 0 || lines < screen.ws_row);
 	     count++)
-		lines += lines_of(k->rows[count].sum.path) + lines_of(k->rows[count].sum.key);
+		lines += lines_of(k->rows[count].sum.path, width) +
+			 lines_of(k->rows[count].sum.key, width);
 	return count;
 }
 

@@ -1,10 +1,13 @@
-"""`who`, `locks`, `sessions` and `session show` explain holders, in 80 columns on a terminal."""
+"""`who`, `locks`, `sessions` and `session show` explain holders, in the width of the terminal."""
 import contextlib
+import fcntl
 import json
 import os
 import pty
 import re
+import struct
 import subprocess
+import termios
 import time
 
 from lib import cases, raw, release
@@ -15,9 +18,10 @@ A, POOL = "/ls/local/a", "/ls/local/pool"
 LONG = "/ls/local/invoices, credit notes and reminders of the northern sales region"
 
 
-def screen(c, *words, status=0):
-    """Returns what a terminal shows, which must fit 80 columns."""
+def screen(c, *words, status=0, columns=0):
+    """Returns what a terminal shows, which must fit its width, or 80 columns if it has none."""
     terminal, its_end = pty.openpty()
+    fcntl.ioctl(its_end, termios.TIOCSWINSZ, struct.pack("4H", 0, columns, 0, 0))
     shown = b""
     with subprocess.Popen([cells.CHUBBY, *map(str, words)], env=c.env, stdout=its_end,
                           stderr=its_end) as run:
@@ -28,7 +32,8 @@ def screen(c, *words, status=0):
     os.close(terminal)
     text = shown.decode().replace("\r", "")
     print("$ chubby", *words, "\n" + text)
-    assert run.returncode == status and max(map(len, text.splitlines())) <= 80, run.returncode
+    assert run.returncode == status, run.returncode
+    assert max(map(len, text.splitlines())) <= (columns or 80)
     return text
 
 
@@ -85,6 +90,21 @@ def cycle():
         says(c.chubby("sessions").stdout, f"{ann.id} 2 2", "(holds 1, waits for 1)")
         assert re.search(rf"^  waiting .*, exclusive for \w+, session {bob.id}$",
                          c.chubby("who", A).stdout, re.M)
+
+
+@case
+def terminal_width():
+    """a row takes one line on a wide terminal, and is wrapped on a narrow one"""
+    with sessions(1) as (c, (user,)):
+        acquire(user, LONG)
+        for words in ["top", "--once"], ["who", LONG], ["sessions"]:
+            wide = screen(c, *words, columns=200).splitlines()
+            assert not any(re.match(r" *(/ls.*region$|token|session \d|anonymous)", line)
+                           for line in wide), wide
+            assert len(wide) < len(screen(c, *words, columns=80).splitlines())
+        acquire(user, A)
+        for words in ["top", "--once", A], ["who", A]:
+            says(screen(c, *words, columns=60), A)
 
 
 @case
