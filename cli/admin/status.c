@@ -387,7 +387,7 @@ static void print_row(FILE *f, const struct row *row)
 		s->voting ? "yes" : "no", s->revision, s->chosen_slot,
 		digest[0] != '\0' ? digest : "-");
 	if (row->shut) {
-		fprintf(f, "  %s", certificate_wanted);
+		fprintf(f, "  requires a certificate");
 	} else if (row->foreign) {
 		fprintf(f, "  %s", status_foreign);
 	} else if (s->trouble.size > 0) {
@@ -401,7 +401,7 @@ static void print_removed(FILE *f, const struct asked *a)
 {
 	fprintf(f, "%" PRIu32 "\t", a->reply.status.replica.n);
 	fprint_bytes(f, bytes_of_text(a->address));
-	fprintf(f, "\tremoved\tno\t-\t-\t-         it left the cell, and still runs: stop it\n");
+	fprintf(f, "\tremoved\tno\t-\t-\t-         was removed, but is still running: stop it\n");
 }
 
 /* Prints the voters that do not answer, or else what the first replica complains of. */
@@ -461,11 +461,16 @@ static void print_warnings(const struct view *v)
 		printf("%s%s", count == 0 ? "; warning: " : ", ", v->verdict.reason);
 }
 
+static void print_count(const char *separator, uint64_t count, const char *noun)
+{
+	printf("%s%" PRIu64 " %s%s", separator, count, noun, count == 1 ? "" : "s");
+}
+
 static void print_counts(const struct reply *r)
 {
 	printf("master %" PRIu32 ", epoch %" PRIu64, r->status.replica.n, r->epoch.n);
 	if (r->status.current_lease_ns > r->status.lease_ns)
-		printf(", lease extended to %" PRId64 " ms because replicas answer late",
+		printf(", lease extended to %" PRId64 " ms because replicas respond slowly",
 		       current_lease_ms(r));
 	if (r->status.usage_bytes > 0) {
 		char *usage = status_usage_text(r);
@@ -473,13 +478,14 @@ static void print_counts(const struct reply *r)
 		printf("; %s", usage);
 		free(usage);
 	}
-	printf("; %" PRIu64 " nodes, %" PRIu64 " sessions", r->status.node_count,
-	       r->status.session_count);
-	if (r->status.znode_count > 0)
-		printf(", of which %" PRIu64 " znodes and %" PRIu64 " guests",
-		       r->status.znode_count, r->status.guest_count);
+	print_count("; ", r->status.node_count, "node");
+	print_count(", ", r->status.session_count, "session");
+	if (r->status.znode_count > 0) {
+		print_count(", including ", r->status.znode_count, "znode");
+		print_count(" and ", r->status.guest_count, "guest");
+	}
 	if (r->status.claim_count > 0)
-		printf("; %" PRIu64 " claims", r->status.claim_count);
+		print_count("; ", r->status.claim_count, "claim");
 	if (r->status.restore_wait_ns > 0)
 		printf("; restored: grants no locks for another %.1f s",
 		       (double)r->status.restore_wait_ns / NS_PER_S);
@@ -512,7 +518,7 @@ static void show_text(const struct cli *c, const struct view *v)
 	} else if (quorum_is_hidden(v)) {
 		printf("cell %s: only %" PRIu32 " of %" PRIu32
 		       " replicas can be reached from here, "
-		       "but replica %" PRIu32 " hears a quorum",
+		       "but replica %" PRIu32 " can reach a quorum",
 		       cell_name(c, v, name, sizeof(name)), v->answering, v->voting,
 		       v->known->reply.status.replica.n);
 	} else if (v->master != NULL && v->answering + v->shut < v->voting / 2 + 1) {
@@ -632,8 +638,8 @@ static bool is_mixed(const struct view *v)
 			first = a;
 		if (bytes_equal(a->reply.status.cell, first->reply.status.cell))
 			continue;
-		say("these are servers of two cells: %s of %.*s, %s of %.*s; name those of one "
-		    "with --servers",
+		say("the list has servers of two cells: %s of %.*s, %s of %.*s; name the servers "
+		    "of only one cell in --servers",
 		    first->address, (int)first->reply.status.cell.size,
 		    (const char *)first->reply.status.cell.data, a->address,
 		    (int)a->reply.status.cell.size, (const char *)a->reply.status.cell.data);
@@ -672,7 +678,8 @@ static int no_master(const struct cli *c, const struct view *v)
 		lost += v->rows[i].answered && v->rows[i].status->state == WIRE_REPLICA_LOST;
 	if (heard != NULL &&
 	    status_distrust(v->asked, v->asked_count, heard->status.master_address) != NULL)
-		say("replica %" PRIu32 ", the master, cannot be asked: %s", heard->status.master.n,
+		say("replica %" PRIu32 ", the master, cannot be queried: %s",
+		    heard->status.master.n,
 		    status_distrust(v->asked, v->asked_count, heard->status.master_address));
 	else if (heard != NULL)
 		say("no master answers: replica %" PRIu32 " follows replica %" PRIu32
@@ -703,17 +710,18 @@ static int no_master(const struct cli *c, const struct view *v)
 		    status_stall_advice(v->stall->cause));
 	else if (v->answering >= needed)
 		say("no master: %" PRIu32 " of %" PRIu32 " replicas answer, %" PRIu32
-		    " needed; an election is under way",
+		    " needed; an election is in progress",
 		    v->answering, v->voting, needed);
 	else if (lost > 0)
-		say("no master: %" PRIu32 " of %" PRIu32 " replicas can take part, %" PRIu32
-		    " needed; %" PRIu32 " lost their Paxos state: start the missing ones, or see "
-		    "`chubbyd restore --help` for a new cell from a backup, or from a replica "
-		    "that is intact",
+		say("no master: %" PRIu32 " of %" PRIu32 " replicas can participate, %" PRIu32
+		    " needed; %" PRIu32
+		    " lost their Paxos state: start the missing replicas, or see `chubbyd restore "
+		    "--help` to create a new cell from a backup or an intact replica",
 		    v->answering, v->voting, needed, lost);
 	else
 		say("no master: %" PRIu32 " of %" PRIu32 " replicas answered within %" PRId64
-		    " ms, %" PRIu32 " needed: start the missing ones; if their disks are gone, see "
+		    " ms, %" PRIu32
+		    " needed: start the missing replicas; if their disks are gone, see "
 		    "`chubbyd restore --help`",
 		    v->answering, v->voting, server_timeout_ms(c), needed);
 	return error_exit_code(ERROR_UNAVAILABLE);

@@ -33,9 +33,10 @@ bool status_leads(const struct asked *a)
 	       replica_equal(a->reply.status.master, a->reply.status.replica);
 }
 
-const char status_foreign[] = "a replica of another cell of this name answers there";
+const char status_foreign[] =
+	"the replica at this address belongs to another cell of the same name";
 const char status_make_once[] =
-	"run `chubbyd init` once, and give each machine one of the directories that it makes; if "
+	"run `chubbyd init` once, and give each machine one of the directories that it creates; if "
 	"the cell was recreated, stop the replicas of the former one";
 
 /* Tells whose answer counts more: a master's before others, then that of a replica that does not

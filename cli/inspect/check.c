@@ -24,7 +24,7 @@ static int check_show(const struct cli *c, const struct reply *r)
 	print_bytes(r->check_sequencer.path);
 	printf(" %s, fencing token %" PRIu64 "%s\n", mode_name(r->check_sequencer.mode),
 	       r->check_sequencer.fencing_token,
-	       valid ? "" : ": released, lost or taken over since");
+	       valid ? "" : ": the lock has since been released, lost or taken over");
 	return status;
 }
 

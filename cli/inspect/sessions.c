@@ -194,6 +194,6 @@ const struct command command_sessions = {
 	.details = "LEFT is the time until the session expires unless the client renews it.\n"
 		   "\"guest\" marks a ZooKeeper client connected through a gateway.\n"
 		   "\"claim\" marks a lock with a time to live (see `chubby claim`).\n"
-		   "`chubby session show ID` lists the locks that one holds or waits for.\n",
+		   "`chubby session show ID` lists the held and awaited locks of a session.\n",
 	.run = sessions_main,
 };

@@ -337,7 +337,8 @@ static int ranking_print(const struct ranking *k, size_t shown)
 			 "`chubby history-limits`",
 			 text);
 	if (!has_all_waiters(k))
-		line_say("the master is new: waiters of semaphores and queues may be missing");
+		line_say("the master changed recently, so waiters of semaphores and queues may be "
+			 "missing");
 	if (k->is_restricted)
 		line_say(RESTRICTED_NOTE);
 	return fflush(stdout) != 0 ? output_failed() : 0;
@@ -385,9 +386,12 @@ static int top_once(const struct cli *c, struct chubby_operator *o, const char *
 	}
 	if (status == 0 && refreshes)
 		printf("\033[H\033[J"); /* clears the screen */
-	if (status == 0)
-		status = (c->json ? ranking_print_json : ranking_print)(&k,
-									rows_shown(&k, refreshes));
+	if (status == 0) {
+		const size_t shown = rows_shown(&k, refreshes);
+
+		CHECK(shown <= k.count);
+		status = (c->json ? ranking_print_json : ranking_print)(&k, shown);
+	}
 	for (size_t i = 0; i < k.count; i++)
 		row_release(&k.rows[i]);
 	free(k.rows);

@@ -152,13 +152,13 @@ void print_own_cycles(const struct waits *w)
 		}
 		if (c->length > 1)
 			continue;
-		line_add("  Its second request is queued behind a writer, which waits for its "
-			 "hold. Shared locks are not reentrant.");
+		line_add("  Its second request is queued behind a writer, which is waiting for it "
+			 "to release the lock. Shared locks are not reentrant.");
 		line_end(2);
 	}
 	if (w->graph.own_cycle_count == 0)
 		return;
-	line_add("The cell cannot see threads, so long holds look the same. If the process is "
+	line_add("The cell cannot see threads, so this may only be a long hold. If the process is "
 		 "stuck, examine its threads.");
 	line_end(0);
 }
@@ -182,9 +182,9 @@ static void print_place(const struct graph_party *p)
 	if (l->holder_count > 1)
 		line_add(" and %" PRIu32 " more", l->holder_count - 1);
 	if (p->who->probe)
-		line_add(" (a standby, or any of several locks will do)");
+		line_add(" (a standby, or waiting for any one of several locks)");
 	else if (p->takes_turns)
-		line_add(" (behind itself)");
+		line_add(" (behind another request of the same session)");
 }
 
 void print_graph(const struct waits *w)
@@ -192,7 +192,7 @@ void print_graph(const struct waits *w)
 	const struct wait_graph *g = &w->graph;
 
 	if (g->session_count == 0)
-		printf("nobody waits for a lock\n");
+		printf("no session is waiting for a lock\n");
 	for (uint32_t i = 0; i < g->session_count; i++) {
 		const struct graph_session *s = &g->sessions[i];
 

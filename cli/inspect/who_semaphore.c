@@ -151,7 +151,7 @@ void print_semaphore(const struct lock_view *v, bool with_holders)
 	line_add("  semaphore, %" PRIu32 " taken, %" PRIu32 " waiting", l->holder_count,
 		 l->waiter_count);
 	if (v->users->delayed > 0)
-		line_add(", %" PRIu32 " in lock-delay, the first for %.1f s more",
+		line_add(", %" PRIu32 " in lock-delay, the first of which ends in %.1f s",
 			 v->users->delayed, (double)l->lock_delay_left_ns / NS_PER_S);
 	line_end(2);
 	for (uint32_t i = 0; with_holders && i < l->holder_count; i++) {

@@ -134,7 +134,7 @@ struct chubby {
 	pthread_mutex_t users_mutex; /* guards the members of this group */
 	pthread_cond_t users_changed;
 	char refusal[CALL_MESSAGE_BYTES];         /* see session_refusal(); empty: there is none */
-	char connect_trouble[CALL_MESSAGE_BYTES]; /* see session_trouble(); empty: it has begun */
+	char connect_trouble[CALL_MESSAGE_BYTES]; /* see session_trouble(); empty if connected */
 	char *linked_server;           /* owned; the address of the latest link, or NULL */
 	uint32_t users;                /* number of threads that are inside the library with it */
 	struct chubby_handle *handles; /* owned; opened and not closed; by token */

@@ -17,7 +17,8 @@ static const struct {
 	 "stop it at once: see \"An old disk is back\" in docs/membership.md"},
 	{WIRE_TROUBLE_REMOVED, "it was removed", "stop it permanently"},
 	{WIRE_TROUBLE_FILES_SET_ASIDE, "damaged files were replaced",
-	 "look at them, and remove the directory; replace the disk if it happens again"},
+	 "inspect the damaged files, then remove their directory; replace the disk if it happens "
+	 "again"},
 	{WIRE_TROUBLE_DISK_FULL, "is full",
 	 "free space on its disk: the replica rejoins automatically, without a restart"},
 	{WIRE_TROUBLE_MAJORITY_LOST, "a majority of the replicas lost its Paxos state",
@@ -28,8 +29,9 @@ static const struct {
 	{WIRE_TROUBLE_LOG_DAMAGED, "after its next start",
 	 "replace its disk, or restart it, while all others are healthy: see docs/damage.md"},
 	{WIRE_TROUBLE_ADDRESS, "no other machine reaches it",
-	 "do so on its machine, and restart it"},
-	{WIRE_TROUBLE_ADDRESS, "is the address of replica", "do so on its machine, and restart it"},
+	 "make this change on the replica's machine, then restart the replica"},
+	{WIRE_TROUBLE_ADDRESS, "is the address of replica",
+	 "make this change on the replica's machine, then restart the replica"},
 	{WIRE_TROUBLE_CERTIFICATE, "certificate for",
 	 "check the issuer, and replace the files: the replica loads the new ones without a "
 	 "restart"},
@@ -37,8 +39,8 @@ static const struct {
 	{WIRE_TROUBLE_LOGS_DIVERGED, "two histories",
 	 "stop all replicas: see \"Diverged logs\" in docs/backup.md"},
 	{WIRE_TROUBLE_STATES_SPLIT, "no majority tells which is right",
-	 "start the replicas that are down; if all run, keep copies of all data directories, and "
-	 "report the fault"},
+	 "start the replicas that are down; if all are running, keep copies of all data "
+	 "directories, and report the fault"},
 	{WIRE_TROUBLE_STATE_DIFFERS, "differs from the other replicas",
 	 "keep a copy of its data directory, and report the fault; then give it a new disk: "
 	 "chubby member replace"},
@@ -65,15 +67,15 @@ const char *doctor_advice(const struct wire_replica_status *s, bool majority)
 		       "safely\" in docs/operations.md";
 	switch (s->state) {
 	case WIRE_REPLICA_LOST:
-		return majority ? "wait a minute: it asks the others to admit it again; if that "
-				  "does not help, see docs/damage.md"
-				: majority_lost;
+		return majority
+			       ? "wait a minute: it is asking the other replicas to readmit it; if "
+				 "that does not help, see docs/damage.md"
+			       : majority_lost;
 	case WIRE_REPLICA_FAILED:
 		return "repair its disk: the replica rejoins automatically when the disk works";
 	case WIRE_REPLICA_STARTING:
-		return "start the replicas that do not answer, if there are any: it waits for "
-		       "others";
+		return "it is waiting for other replicas: start any that do not answer";
 	default:
-		return "see its log: journalctl -u chubbyd -n 50, on its machine";
+		return "read its log: run `journalctl -u chubbyd -n 50` on its machine";
 	}
 }

@@ -167,7 +167,7 @@ static bool look_at_unreachable_master(const struct diagnosis *p, struct finding
 			return true; /* look_at_members() has reported that */
 		find(f, VERDICT_WRONG, "master",
 		     "check firewalls and routes from this machine to that address; if the master "
-		     "has just failed, ask again",
+		     "has just failed, run this command again",
 		     "replica %" PRIu32 " is the master, but cannot be reached from here at %.*s",
 		     s->id.n, (int)s->address.size, (const char *)s->address.data);
 		return true;
@@ -194,8 +194,8 @@ static void look_at_members(const struct diagnosis *p, struct findings *f)
 			     s->trouble.size > 0 ? (const char *)s->trouble.data : "");
 		else if (is_foreign(p, s->address))
 			find(f, VERDICT_WRONG, "replicas",
-			     "stop it, and start the replica of this cell there, on the directory "
-			     "that was made for it",
+			     "stop it, and start the replica of this cell there, with its own data "
+			     "directory",
 			     "replica %" PRIu32 " at %.*s does not answer: %s", s->id.n,
 			     (int)s->address.size, (const char *)s->address.data, status_foreign);
 		else if ((p->quorum.wants_certificate >> i & 1) != 0)
@@ -206,10 +206,10 @@ static void look_at_members(const struct diagnosis *p, struct findings *f)
 		else if ((p->quorum.hidden >> i & 1) != 0)
 			find(f, VERDICT_WRONG, "replicas",
 			     "check the route from this machine, or list an address that works in "
-			     "--servers; if the replica has just failed, ask again",
+			     "--servers; if the replica has just failed, run this command again",
 			     "replica %" PRIu32
 			     " at %.*s does not answer here, although replica %" PRIu32
-			     " hears it%s%.*s",
+			     " can reach it%s%.*s",
 			     s->id.n, (int)s->address.size, (const char *)s->address.data,
 			     known->status.replica.n, s->trouble.size > 0 ? "; it reports: " : "",
 			     (int)s->trouble.size,
@@ -233,7 +233,8 @@ static void look_at_removed(const struct diagnosis *p, struct findings *f)
 	for (uint32_t i = 0; i < p->count; i++) {
 		if (status_tells_removed(p->asked, i))
 			find(f, VERDICT_NOTE, "replicas", "stop it",
-			     "replica %" PRIu32 " at %s left the cell, and still runs",
+			     "replica %" PRIu32
+			     " at %s was removed from the cell, but is still running",
 			     p->asked[i].reply.status.replica.n, p->asked[i].address);
 	}
 	f->told = false;
@@ -243,11 +244,12 @@ static void look_at_removed(const struct diagnosis *p, struct findings *f)
 static const char *advice_for_majority(const struct diagnosis *p)
 {
 	if (status_too_far(p->asked, p->count) != NULL)
-		return "set a longer lease, as the line `distance` says";
+		return "set a longer lease: see the finding `distance`";
 	if (p->there >= majority_of(p) && status_stall(p->asked, p->count, p->known) != NULL)
-		return "see the line `progress`";
+		return "see the finding `progress`";
 	if (p->there >= majority_of(p))
-		return "an election takes half a second: ask again; if there is still none, check "
+		return "an election takes half a second, so run this command again; if there is "
+		       "still no master, check "
 		       "the network between the replicas";
 	if (p->voters - p->lost < majority_of(p))
 		return "keep copies of all data directories; then create a new cell from an "
@@ -256,7 +258,7 @@ static const char *advice_for_majority(const struct diagnosis *p)
 	if (p->silent > 0)
 		return "start the replicas that do not answer; if their disks are permanently "
 		       "lost, see \"Recover from a lost quorum\" in docs/backup.md";
-	return "fix what the replicas report, below";
+	return "fix the problems that the replicas report below";
 }
 
 static void look_at_replicas(const struct diagnosis *p, struct findings *f)
@@ -264,10 +266,10 @@ static void look_at_replicas(const struct diagnosis *p, struct findings *f)
 	const struct quorum_verdict *v = &p->quorum.verdict;
 	const char *separator = v->reason[0] != '\0' ? "; " : "";
 	const bool is_degraded = v->tolerates < p->voters - v->quorum || !v->holds;
-	const char *missing = !is_degraded      ? "chubby member add"
+	const char *missing = !is_degraded      ? "add a replica with `chubby member add`"
 			      : p->silent > 0   ? "bring the missing replicas back"
 			      : v->links_matter ? "repair the network between the peer ports"
-						: "fix what the replicas report, below";
+						: "fix the problems that the replicas report below";
 
 	look_at_members(p, f);
 	/* If most voters are missing, the master has more likely just failed with them. */
@@ -277,24 +279,30 @@ static void look_at_replicas(const struct diagnosis *p, struct findings *f)
 	}
 	if (!status_leads(p->known) || p->there < majority_of(p))
 		find(f, VERDICT_WRONG, "master", advice_for_majority(p),
-		     "%s: %" PRIu32 " of %" PRIu32 " voting replicas take part, %" PRIu32 " needed",
+		     "%s: %" PRIu32 " of %" PRIu32 " voting replicas are participating, %" PRIu32
+		     " needed",
 		     status_leads(p->known) ? "the cell is in danger" : "there is no master",
 		     p->there, p->voters, majority_of(p));
 	else if (v->tolerates == 0 && p->voters > 1)
 		find(f, VERDICT_WRONG, "redundancy", missing,
-		     "no further replica may fail: %" PRIu32 " of %" PRIu32 " are healthy%s%s",
+		     "the cell cannot tolerate another failure: %" PRIu32 " of %" PRIu32
+		     " replicas are healthy%s%s",
 		     v->healthy, p->voters, separator, v->reason);
 	else if (is_degraded)
 		find(f, VERDICT_NOTE, "redundancy", missing,
-		     "%" PRIu32 " of %" PRIu32 " voting replicas are healthy, and %" PRIu32
-		     " more may fail%s%s",
-		     v->healthy, p->voters, v->tolerates, separator, v->reason);
+		     "%" PRIu32 " of %" PRIu32
+		     " voting replicas are healthy, and the cell tolerates %" PRIu32
+		     " more failure%s%s%s",
+		     v->healthy, p->voters, v->tolerates, v->tolerates == 1 ? "" : "s", separator,
+		     v->reason);
 	if (p->voters == 1)
-		find(f, VERDICT_NOTE, "redundancy", "chubby member add, twice",
-		     "there is one replica: the cell stops when it fails");
+		find(f, VERDICT_NOTE, "redundancy", "add two replicas with `chubby member add`",
+		     "there is only one replica: the cell stops when it fails");
 	else if (p->voters % 2 == 0)
-		find(f, VERDICT_NOTE, "redundancy", "chubby member add or remove one",
-		     "%" PRIu32 " replicas vote, and survive no more failures than %" PRIu32,
+		find(f, VERDICT_NOTE, "redundancy",
+		     "use an odd number of replicas: run `chubby member add` or `chubby member "
+		     "remove`",
+		     "%" PRIu32 " voting replicas tolerate no more failures than %" PRIu32,
 		     p->voters, p->voters - 1);
 	end_part(f, "redundancy", "all replicas answer, and there is a master");
 }
@@ -372,7 +380,7 @@ static void look_at_disk(const struct diagnosis *p, const struct asked *a, struc
 		     id, write_us / 1000);
 	if (a->reply.status.disk_bytes > 0 && left < DISK_LITTLE_BYTES)
 		find(f, full ? VERDICT_WRONG : VERDICT_NOTE, "disks",
-		     "free space on it: a replica with a full disk cannot participate",
+		     "free space on that volume: a replica with a full disk cannot participate",
 		     "replica %" PRIu32 " has %" PRIu64 " MiB free on its data volume", id,
 		     left >> 20);
 }
@@ -386,7 +394,7 @@ static void look_at_replication(const struct diagnosis *p, const struct asked *a
 		return;
 	if (status_is_partitioned(s))
 		find(f, VERDICT_WRONG, "replication",
-		     "repair the network between the peer ports of the two",
+		     "repair the network between the peer ports of these two replicas",
 		     "replica %" PRIu32 " is partitioned from the master, replica %" PRIu32,
 		     s->id.n, p->known->reply.status.replica.n);
 	else if (status_is_behind(s))
@@ -420,12 +428,14 @@ static void look_at_files(const struct diagnosis *p, const struct asked *a, stru
 
 	if (most > 0 && used > most / 10 * 8)
 		find(f, VERDICT_WRONG, "open files", "raise LimitNOFILE, or `ulimit -n`",
-		     "replica %" PRIu32 " has about %" PRIu32 " of %" PRIu32 " open", id, used,
-		     most);
+		     "replica %" PRIu32 " uses about %" PRIu32 " of its %" PRIu32
+		     " file descriptors",
+		     id, used, most);
 	else if (most > 0 && most < FILES_FEW)
 		find(f, VERDICT_NOTE, "open files",
-		     "raise LimitNOFILE, or `ulimit -n`: each client takes one, or three with TLS",
-		     "replica %" PRIu32 " may open %" PRIu32, id, most);
+		     "raise LimitNOFILE, or `ulimit -n`: each client needs one file descriptor, or "
+		     "three with TLS",
+		     "replica %" PRIu32 " may open %" PRIu32 " files", id, most);
 }
 
 static void look_at_chains(const struct diagnosis *p, const struct asked *a, struct findings *f)
@@ -507,8 +517,8 @@ static void look_at_links(const struct diagnosis *p, const struct asked *a, stru
 		/* A replica that answers nobody was reported already. */
 		if (s->link_trouble.size > 0 && answer_of(p, s->id) != NULL)
 			find(f, VERDICT_WRONG, "network",
-			     "check DNS, firewalls and certificates between the two",
-			     "replica %" PRIu32 " does not reach replica %" PRIu32 " at %.*s: %.*s",
+			     "check DNS, firewalls and certificates between these two replicas",
+			     "replica %" PRIu32 " cannot reach replica %" PRIu32 " at %.*s: %.*s",
 			     a->reply.status.replica.n, s->id.n, (int)s->peer_address.size,
 			     (const char *)s->peer_address.data, (int)s->link_trouble.size,
 			     (const char *)s->link_trouble.data);
@@ -544,7 +554,8 @@ static void look_at_moves(const struct diagnosis *p, struct findings *f)
 
 		if (a == NULL || s == NULL)
 			continue;
-		advice = mem_format("if it stays there: chubby member address %" PRIu32 " %s %.*s",
+		advice = mem_format("if the move is permanent, run: chubby member address %" PRIu32
+				    " %s %.*s",
 				    s->id.n, a->address, (int)s->reached_at.size,
 				    (const char *)s->reached_at.data);
 		find(f, VERDICT_NOTE, "addresses", advice,
@@ -602,7 +613,7 @@ static void look_at_trouble(const struct diagnosis *p, const struct asked *a, st
 		     (const char *)s->trouble.data);
 	else if (a->reply.status.damage_set_aside > 0)
 		find(f, VERDICT_NOTE, "damage",
-		     "look at them, and remove them; replace the disk if it happens again",
+		     "inspect the files, then remove them; replace the disk if it happens again",
 		     "replica %" PRIu32 " set damaged files aside, in %" PRIu32 " directories",
 		     a->reply.status.replica.n, a->reply.status.damage_set_aside);
 }
@@ -629,9 +640,11 @@ static void look_at_backups(const struct diagnosis *p, const struct asked *a, st
 		     p->silent > 0 ? " on the replicas that answer" : "");
 	if (a->reply.status.backup_failures > 0)
 		find(f, VERDICT_WRONG, "backups",
-		     "make one now: chubby backup FILE; then fix what the log of the replica says",
-		     "replica %" PRIu32 " failed to make a scheduled backup, %" PRIu32
-		     " times since the last good one",
+		     "run `chubby backup FILE` now, then fix the cause that the replica's log "
+		     "reports",
+		     "replica %" PRIu32
+		     " failed to create a scheduled backup (failures since the last success: "
+		     "%" PRIu32 ")",
 		     a->reply.status.replica.n, a->reply.status.backup_failures);
 }
 
@@ -641,7 +654,7 @@ static void look_at_version(const struct diagnosis *p, const struct asked *a, st
 
 	if (s != NULL && !bytes_equal(s->version, bytes_of_text(PROJECT_VERSION)))
 		find(f, VERDICT_NOTE, "versions",
-		     "after an upgrade of all replicas: chubby upgrade finish",
+		     "upgrade all replicas, then run `chubby upgrade finish`",
 		     "replica %" PRIu32 " runs version %.*s, and this program is %s", s->id.n,
 		     (int)s->version.size, (const char *)s->version.data, PROJECT_VERSION);
 }
@@ -663,11 +676,11 @@ static void look_at_usage(const struct diagnosis *p, struct findings *f)
 	usage = status_usage_text(r);
 	if (r->status.capacity_bytes == 0)
 		find(f, VERDICT_NOTE, "capacity",
-		     "after an upgrade of all replicas: chubby upgrade finish",
+		     "upgrade all replicas, then run `chubby upgrade finish`",
 		     "%s, and no capacity limits the cell's growth yet", usage);
 	else if (status_fullness(r) == FULLNESS_FULL)
 		find(f, VERDICT_WRONG, "capacity", advice,
-		     "the cell is full and refuses growth: %s%s", usage, origin);
+		     "the cell is full and refuses new data: %s%s", usage, origin);
 	else if (status_fullness(r) == FULLNESS_HIGH)
 		find(f, VERDICT_NOTE, "capacity", advice, "the cell is nearly full: %s%s", usage,
 		     origin);
@@ -729,7 +742,7 @@ static void look_at_resources(const struct diagnosis *p, const struct asked *a, 
 		return;
 	resources = status_resources_text(&s->resources);
 	find(f, is_exceeded ? VERDICT_WRONG : VERDICT_NOTE, "capacity",
-	     "give it more, or lower the cell's capacity: see docs/sizing.md",
+	     "give it more resources, or lower the cell's capacity: see docs/sizing.md",
 	     "replica %" PRIu32 " has only %s; %s", s->id.n, resources,
 	     is_exceeded ? "the cell already holds more" : "it may fail before the cell is full");
 	free(resources);
@@ -804,7 +817,8 @@ static void look_at_service(struct findings *f, uint32_t gateways, uint64_t clie
 		     gateways == 1 ? "gateway serves" : "gateways serve", where);
 	else if (gateways == 0)
 		find(f, VERDICT_WRONG, "gateways",
-		     "start them, before the sessions expire; if the master is new, ask again",
+		     "start the gateways before the sessions expire; if the master has just "
+		     "changed, run this command again",
 		     "no gateway serves the %" PRIu64 " client%s of ZooKeeper%s", clients, plural,
 		     where);
 	else if (gateways == 1)
@@ -908,7 +922,7 @@ static void look_at_this_machine(struct findings *f)
 	if (adjtimex(&t) == TIME_ERROR || (t.status & STA_UNSYNC) != 0)
 		find(f, VERDICT_NOTE, "this clock", "start chrony or systemd-timesyncd",
 		     "the clock of this machine is not synchronized");
-	end_part(f, "this clock", "it is synchronized by a time service");
+	end_part(f, "this clock", "this machine's clock is synchronized");
 	look_at_session_files(f);
 }
 
@@ -921,18 +935,18 @@ static void look_at_each(const struct diagnosis *p, struct findings *f)
 		const char *what, *well;
 	} parts[] = {
 		{look_at_resources, "capacity", NULL},
-		{look_at_trouble, "trouble", "no replica complains"},
+		{look_at_trouble, "trouble", "no replica reports a problem"},
 		{look_at_links, "network", "the replicas reach each other"},
 		{look_at_replication, "replication", NULL},
 		{look_at_clock, "clocks", "the replicas' clocks agree with this machine's"},
-		{look_at_disk, "disks", "fast enough, with room"},
-		{look_at_loop, "load", "the replicas hear each other in time"},
-		{look_at_files, "open files", "enough are allowed"},
+		{look_at_disk, "disks", "all disks are fast enough and have free space"},
+		{look_at_loop, "load", "the replicas handle each other's messages in time"},
+		{look_at_files, "open files", "the open-file limits are high enough"},
 		{look_at_certificate, "certificates", "no replica's certificate expires soon"},
 		/* Older replicas do not report an open page, so silence proves nothing. */
 		{look_at_web, "status page", NULL},
 		{look_at_backups, "backups", "no scheduled backup failed"},
-		{look_at_version, "versions", "all the same"},
+		{look_at_version, "versions", "all replicas run the same version as this program"},
 	};
 
 	for (size_t k = 0; k < sizeof(parts) / sizeof(parts[0]); k++) {
@@ -969,7 +983,7 @@ static void tell_silence(const struct diagnosis *p, struct findings *f)
 
 		if (a->error.code == CHUBBY_PERMISSION_DENIED) {
 			find(f, VERDICT_WRONG, "rights",
-			     "ask an administrator to write your name into the ACL look, see "
+			     "ask an administrator to add your name to the ACL look: see "
 			     "docs/access.md",
 			     "%s", a->error.message);
 			break; /* all would say the same */
@@ -1013,7 +1027,7 @@ static bool lacks_descriptors(const struct diagnosis *p, struct findings *f)
 	if (unasked == 0)
 		return false;
 	find(f, VERDICT_WRONG, "this process", cause,
-	     "it could not ask %" PRIu32 " of %" PRIu32 " replicas", unasked, p->count);
+	     "it could not query %" PRIu32 " of %" PRIu32 " replicas", unasked, p->count);
 	f->told = false;
 	return true;
 }

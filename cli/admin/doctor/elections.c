@@ -98,8 +98,8 @@ void doctor_elections(const struct asked *master, int64_t timeout_ns, doctor_rep
 			if (lacks_address(&s, &page.list_locks.summaries[i], path))
 				report(context, "elections", advice,
 				       mem_format(
-					       "%s is held like an election, but has no address, so "
-					       "clients cannot find its leader",
+					       "%s is held like an election, but has no address, "
+					       "so clients cannot find its leader",
 					       path));
 			free(path);
 		}

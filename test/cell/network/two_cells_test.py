@@ -109,7 +109,7 @@ def forgotten_by_a_restore():
         def both_follow():
             told = found()
             finding = told.get("redundancy", {}).get("finding", "")
-            return told if "no further replica may fail: 2 of 3" in finding else None
+            return told if "cannot tolerate another failure: 2 of 3" in finding else None
         told = cells.wait_for("both to follow", both_follow)
         assert set(told) == {"replicas", "redundancy"}, told
         assert "replica 3 " in told["replicas"]["finding"], told

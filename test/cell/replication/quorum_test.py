@@ -179,7 +179,7 @@ def tool_without_a_route() -> None:
         follower = c.others(master)[0]
         for i in c.others(follower):
             c.link[CLIENTS, i].mtu = 0
-        for command, words in ((["status"], f"replica {follower} hears a quorum"),
+        for command, words in ((["status"], f"replica {follower} can reach a quorum"),
                                (["doctor"], "is the master, but cannot be reached from here"),
                                (["member", "can-stop", "1"], "unreachable from this machine")):
             r = c.chubby(*command, servers=c.servers, check=False)

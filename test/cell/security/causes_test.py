@@ -97,7 +97,7 @@ def sockets():
         # Replicas that want a certificate are there.
         said = c.chubby("status", servers=there, tls="").stdout
         assert "available, tolerates 1" in said, said
-        assert said.count("wants a certificate") == 2 and "unreachable" not in said, said
+        assert said.count("  requires a certificate") == 2 and "unreachable" not in said, said
         c.refuses(77, "the master, requires a certificate", "status", servers=other, tls="")
         holder = c.hold_lock("/ls/peers/a", CHUBBY_SERVERS=f"{there},{c.servers}")
         held = holders(c)

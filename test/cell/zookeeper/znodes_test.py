@@ -78,7 +78,7 @@ def counted(s):
     # The gateway has made the root and three nodes in it.
     status = asked(s, "status")
     assert (status["znodes"], status["guests"], status["gateways"]) == (8, 1, 1), status
-    assert ", of which 8 znodes and 1 guests\n" in c.chubby("status").stdout
+    assert ", including 8 znodes and 1 guest\n" in c.chubby("status").stdout
     wait_for("the metrics", lambda: [c.metrics(1)[name] for name in (
         "znodes", "guests", "gateways")] == [8, 1, 1])
     sessions = asked(s, "sessions")["sessions"]
