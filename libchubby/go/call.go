@@ -322,11 +322,13 @@ func (s *session) openOrMake(ctx context.Context, request *pb.OpenRequest) (*pb.
 
 // closeHandle is the only way back from a wait, a grant or an ephemeral file. It returns when that
 // is given up, at the latest with the session.
-func (s *session) closeHandle(handle []byte) {
+func (s *session) closeHandle(handle []byte) { s.closeWithReport(handle, nil) }
+
+func (s *session) closeWithReport(handle []byte, report *pb.HoldReport) {
 	if handle != nil {
 		_, _ = s.call(s.ctx, insistent, func(h *pb.Header) *pb.ClientEnvelope {
 			return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Close{
-				Close: &pb.CloseRequest{Header: h, Handle: handle}}}
+				Close: &pb.CloseRequest{Header: h, Handle: handle, Report: report}}}
 		})
 		s.mu.Lock()
 		delete(s.ephemerals, string(handle))

@@ -109,9 +109,13 @@ type Lock struct {
 	cleanup   *cleanup
 
 	afterRelease func() // gives back what a semaphore keeps beside its slot; may be nil
+	reportsLoss  bool   // decided when the release begins
+
+	handedOver atomic.Bool // the application has received the lock
 
 	// The session's mutex guards these.
 	given     bool           // the grant counts
+	lapsed    bool           // the lease ran out during the hold, and the cell may still keep the lock
 	news      chan waitEnded // nil once it does
 	released  chan struct{}  // nil until Unlock
 	derived   map[*heldContext]struct{}
@@ -279,6 +283,9 @@ func (l *Lock) beginRelease(canWait bool) bool {
 	l.finish(ErrUnlocked)
 	delete(s.locks, l.handle.number)
 	l.released = make(chan struct{})
+	if l.reportsLoss = l.mustReportLoss(); l.reportsLoss {
+		s.pendingReports++
+	}
 	wasHeld := l.given && context.Cause(l.ctx) == ErrUnlocked
 	if canWait && wasHeld && l.handle.isReusable() &&
 		l.announced == nil && l.afterRelease == nil && l.cleanup == nil {
@@ -303,7 +310,9 @@ func (l *Lock) releaseInBackground(isHeld bool, first *begun) {
 	s := l.session
 	if !l.cleanup.spawn(s, func() {
 		s.closeHandle(l.announced)
-		if !isHeld || !s.releaseAndKeep(l.path, l.handle, first) {
+		if l.reportsLoss {
+			s.closeLost(l.handle.bytes)
+		} else if !isHeld || !s.releaseAndKeep(l.path, l.handle, first) {
 			s.closeHandle(l.handle.bytes)
 		}
 		if l.afterRelease != nil {

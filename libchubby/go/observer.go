@@ -38,14 +38,18 @@ func (c *Client) callObserver(ctx context.Context, event LockEvent) {
 	c.settings.Observer(ctx, event)
 }
 
-// observe reports the result of acquire, and later the end of the hold.
+// observe hands the result of acquire to the application. It reports that result to the observer,
+// and later the end of the hold.
 func (c *Client) observe(ctx context.Context, path string,
 	acquire func() (*Lock, error)) (*Lock, error) {
-	if c.settings.Observer == nil {
-		return acquire()
-	}
 	began := time.Now()
 	l, err := acquire()
+	if err == nil {
+		l.handedOver.Store(true)
+	}
+	if c.settings.Observer == nil {
+		return l, err
+	}
 	event, granted := LockEvent{LockNotAcquired, path, time.Since(began), 0, err}, time.Now()
 	if err != nil {
 		c.callObserver(ctx, event)

@@ -74,6 +74,8 @@ type session struct {
 	trouble    string             // why there is no link
 	refused    error              // why the last link has ended
 
+	pendingReports int // releases of lost locks that the cell has not answered; guarded by mu
+
 	stopResolving context.CancelFunc // ends the background lookups; guarded by mu
 }
 
@@ -100,6 +102,7 @@ func (s *session) end(why error) {
 func (s *session) loseAll(why error) {
 	for _, l := range s.locks {
 		if l.given {
+			l.lapsed = l.lapsed || l.ctx.Err() == nil && errors.Is(why, errLeaseOver)
 			l.lose(why)
 		}
 	}
@@ -487,7 +490,8 @@ func (s *session) keepAlive(immediate, newLink bool) *pb.ClientEnvelope {
 		request.CellId = s.cellID
 		request.BookmarkSlot, request.BookmarkMark = s.bookmark.slot, s.bookmark.mark
 		for number, l := range s.locks {
-			if l.given && l.ctx.Err() == nil {
+			// A lapsed lock is named too, so that it is not reported if the cell has revoked it.
+			if l.given && l.ctx.Err() == nil || l.lapsed {
 				request.Held = append(request.Held,
 					&pb.HeldLock{Instance: l.handle.instance, HandleNumber: number, Revision: l.revision})
 			}
@@ -588,6 +592,7 @@ func (s *session) noteLosses(events []*pb.Event) {
 			s.mu.Lock()
 			l := s.locks[event.HandleNumber]
 			if l != nil {
+				l.lapsed = false
 				l.lose(errors.New(event.Message))
 			}
 			keepsNode := l != nil && l.given && l.ephemeral

@@ -175,6 +175,7 @@ func (m *membership) workOn(ctx context.Context, k int, l *Lock) (unasked bool, 
 	if held.Err() != nil || ctx.Err() != nil {
 		return false, nil
 	}
+	l.handedOver.Store(true)
 	done := make(chan struct{})
 	go func() { // In its own goroutine, work that calls runtime.Goexit cannot orphan the shard.
 		defer close(done)

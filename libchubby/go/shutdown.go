@@ -34,6 +34,7 @@ func (c *Client) Close() (err error) {
 		sessions := c.sessions()
 		for s := range sessions {
 			s.mu.Lock()
+			s.checkLease()
 			s.loseAll(ErrClosed)
 			s.mu.Unlock()
 		}
@@ -85,7 +86,7 @@ func (s *session) close() error {
 	s.mu.Unlock()
 	_, err := s.call(ctx, insistent|held, func(h *pb.Header) *pb.ClientEnvelope {
 		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_EndSession{
-			EndSession: &pb.EndSessionRequest{Header: h}}}
+			EndSession: &pb.EndSessionRequest{Header: h, Report: s.finalReport()}}}
 	})
 	if err != nil && !errors.Is(err, errExpired) {
 		return fail(ErrUnavailable,
