@@ -284,7 +284,8 @@ public final class ChubbyClient implements AutoCloseable {
      * @throws InterruptedException if the thread is interrupted, which ends the wait
      */
     public FencedLock lock(String path, LockOptions options) throws InterruptedException {
-        return Acquisition.ofLock(cellOf(path), path, options).start().await(Deadline.NEVER);
+        return Acquisition.ofLock(cellOf(path), path, options).start().await(Deadline.NEVER)
+                .handOver();
     }
 
     /**
@@ -332,7 +333,8 @@ public final class ChubbyClient implements AutoCloseable {
         Acquisition acquisition = Acquisition.ofLock(cell, path, options);
         acquisition.acquire.setTryOnly(isTry);
         try {
-            return Optional.ofNullable(acquisition.start().await(deadline));
+            return Optional.ofNullable(acquisition.start().await(deadline))
+                    .map(FencedLock::handOver);
         } catch (OutOfMemoryError e) {
             acquisition.cancel();
             throw e;

@@ -183,7 +183,7 @@ public final class Election {
                 }
             }
             if (leads) {
-                return term;
+                return term.handOver();
             }
         }
     }

@@ -283,6 +283,12 @@ public final class FencedLock implements AutoCloseable {
                 + this + " is no longer held: acquire it again", cause);
     }
 
+    /** Notes that the application gets this lock, so a loss must be reported to the cell. */
+    FencedLock handOver() {
+        handle.isInUse = fate.get() != RELEASED;
+        return this;
+    }
+
     /** Ends the hold without reporting a loss. Called on the owner. */
     void endOnPurpose() {
         markReleased();
@@ -291,6 +297,10 @@ public final class FencedLock implements AutoCloseable {
 
     private void markReleased() {
         fate.compareAndSet(OPEN, handle.isHeld() ? RELEASED : LOST);
+        if (fate.get() == RELEASED) {
+            // The lease may expire before the owner closes the handle.
+            handle.isInUse = false;
+        }
     }
 
     boolean wasReleased() {

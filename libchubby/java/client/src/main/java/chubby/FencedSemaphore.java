@@ -71,7 +71,7 @@ public final class FencedSemaphore {
             } else if (observation != null) {
                 cell.run(() -> observation.failed("all slots are taken"));
             }
-            return Optional.ofNullable(slot);
+            return Optional.ofNullable(slot).map(FencedLock::handOver);
         } catch (InterruptedException | ChubbyException e) {
             if (observation != null) {
                 cell.run(() -> observation.failed(e.toString()));

@@ -37,6 +37,10 @@ final class Handle extends Recoverable {
     Reuse reuse;
     /** Set once the application has an ephemeral lock through this handle. */
     boolean isEphemeralLock;
+    /** Set when the application gets the lock, and cleared if it releases the lock in time. */
+    volatile boolean isInUse;
+    /** The lock was lost because the lease expired here, and the cell may still keep it. */
+    boolean hasLapsed;
     /** Null unless the holder wants to know when another client waits. */
     WaiterWatch waiterWatch;
     /** Null unless the client's observer must still be told of the end of the hold. */
@@ -221,10 +225,16 @@ final class Handle extends Recoverable {
 
     /** Like {@link #isHeld}, but also announces the loss if the lease has expired. */
     boolean checkHeld() {
-        if (lease != null && lease.leftMs() == 0) {
+        if (lease != null && loss == null && lease.leftMs() == 0) {
+            hasLapsed = true;
             lose(session.ended != null ? session.ended.getMessage() : whyLeaseEnded());
         }
         return lease != null && loss == null;
+    }
+
+    /** Tells whether the request that gives the lock back must report a loss to the history. */
+    boolean mustReportLoss() {
+        return hasLapsed && isInUse;
     }
 
     void lose(String why) {
@@ -279,7 +289,8 @@ final class Handle extends Recoverable {
     }
 
     void nameIfHeld(Wire.KeepAliveRequest.Builder request) {
-        if (grant != null && loss == null) {
+        // A lapsed lock is named too, so that it is not reported if the cell has revoked it.
+        if (grant != null && (loss == null || hasLapsed)) {
             request.addHeld(Wire.HeldLock.newBuilder().setInstance(instance)
                     .setHandleNumber(number).setRevision(grant.getRevision()));
         }
@@ -355,7 +366,7 @@ final class Handle extends Recoverable {
         if (id == null) {
             forget.accept(null, null);
         } else {
-            session.calls.start(Request.close(id), forget);
+            session.calls.start(Request.close(id, mustReportLoss()), forget);
         }
     }
 }

@@ -100,7 +100,7 @@ final class LockFuture extends CompletableFuture<FencedLock> {
 
     void deliver() {
         if (grant != null && !super.isDone()) {
-            super.complete(grant);
+            super.complete(grant.handOver());
         }
     }
 

@@ -6,6 +6,7 @@ import chubby.internal.Wire.Header;
 import chubby.internal.Wire.MultiOp;
 import com.google.protobuf.ByteString;
 import java.util.List;
+import java.util.Collection;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 
@@ -43,9 +44,16 @@ record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> wri
                 (envelope, header) -> envelope.setOpen(open.setHeader(header)));
     }
 
-    static Request close(ByteString handle) {
-        return new Request(Kind.RELEASE, (envelope, header) -> envelope.setClose(
-                Wire.CloseRequest.newBuilder().setHeader(header).setHandle(handle)));
+    static Request close(ByteString handle, boolean wasLost) {
+        return new Request(Kind.RELEASE, (envelope, header) -> {
+            Wire.CloseRequest.Builder close =
+                    Wire.CloseRequest.newBuilder().setHeader(header).setHandle(handle);
+            envelope.setClose(wasLost ? close.setReport(lossReport()) : close);
+        });
+    }
+
+    private static Wire.HoldReport.Builder lossReport() {
+        return Wire.HoldReport.newBuilder().setLost(true);
     }
 
     static Request acquire(Wire.AcquireRequest.Builder acquire, ByteString guard) {
@@ -132,8 +140,13 @@ record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> wri
                 (envelope, header) -> writer.accept(envelope, header.setGuardSequencer(sequencer)));
     }
 
-    static Request endSession() {
-        return new Request(Kind.RELEASE, (envelope, header) ->
-                envelope.setEndSession(Wire.EndSessionRequest.newBuilder().setHeader(header)));
+    /** The report covers all locks that are left, so each attempt decides it again. */
+    static Request endSession(Collection<Handle> handles) {
+        return new Request(Kind.RELEASE, (envelope, header) -> {
+            Wire.EndSessionRequest.Builder end =
+                    Wire.EndSessionRequest.newBuilder().setHeader(header);
+            boolean wasLost = handles.stream().anyMatch(Handle::mustReportLoss);
+            envelope.setEndSession(wasLost ? end.setReport(lossReport()) : end);
+        });
     }
 }

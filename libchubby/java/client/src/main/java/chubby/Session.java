@@ -470,6 +470,7 @@ final class Session extends Recoverable {
     private void heard(Wire.Event event) {
         Handle handle = handles.get(event.getHandleNumber());
         if (handle != null && event.getKind() == Wire.EventKind.EVENT_LOCK_LOST) {
+            handle.hasLapsed = false;
             handle.lose(event.getMessage());
             if (handle.isEphemeralLock) {
                 // An open handle would keep the node.
@@ -590,9 +591,10 @@ final class Session extends Recoverable {
         } else if (!exists()) {
             calls.failAll(Cell.closed());
         }
+        checkLease();
         new ArrayList<>(handles.values())
                 .forEach(handle -> handle.lose(Cell.closed().getMessage()));
-        calls.start(Request.endSession(), outcome);
+        calls.start(Request.endSession(handles.values()), outcome);
     }
 
     void end(ChubbyException why) {

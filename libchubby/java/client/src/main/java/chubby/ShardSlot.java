@@ -98,7 +98,7 @@ final class ShardSlot {
         CompletableFuture<FencedLock> result = acquisition.result;
         acquisition = null;
         try {
-            job = new Job(group.lifecycle, result.join());
+            job = new Job(group.lifecycle, result.join().handOver());
         } catch (CompletionException e) {
             if (e.getCause() instanceof ChubbyException failure && !Shards.mayRetry(failure)) {
                 throw failure.here();
