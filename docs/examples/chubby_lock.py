@@ -169,6 +169,7 @@ class Session:
         self.nodes: dict[bytes, tuple[int, int]] = {}  # by handle: its instance and its number
         self.held: dict[bytes, pb.HeldLock] = {}       # by handle
         self.taken: dict[int, pb.Event] = {}           # by handle number: its latest lost lock
+        self.lapsed: set[int] = set()                  # grants whose lease loss() found expired
         self.one_change = threading.Lock()
         self.one_search = threading.Lock()
         self.one_channel = threading.Lock()
@@ -310,7 +311,16 @@ class Session:
         held = self.held[handle]
         if self.is_taken(held):
             return self.taken[held.handle_number].message
-        return None if self.alive() else "the session is over"
+        if self.alive():
+            return None
+        self.lapsed.add(held.revision)
+        return "the session is over"
+
+    def report(self, *locks):
+        """Tells the cell's history if the lease of one of these locks ran out on this side."""
+        lost = any(lock is not None and not self.is_taken(lock) and
+                   (lock.revision in self.lapsed or not self.alive()) for lock in locks)
+        return pb.HoldReport(lost=True) if lost else None
 
     def is_taken(self, held: pb.HeldLock) -> bool:
         event = self.taken.get(held.handle_number)
@@ -390,15 +400,15 @@ class Session:
         return reply.grant
 
     def release(self, handle):
-        self.held.pop(handle, None)
-        self.change("Release", pb.ReleaseRequest(handle=handle))
+        report = self.report(self.held.pop(handle, None))
+        self.change("Release", pb.ReleaseRequest(handle=handle, report=report))
 
     def close_handle(self, handle):
         """Gives back the handle's lock, or its place in the queue, whichever it has by now."""
-        self.held.pop(handle, None)
+        report = self.report(self.held.pop(handle, None))
         try:
-            self.call("CloseHandle",
-                      pb.CloseRequest(header=pb.Header(session_id=self.id), handle=handle))
+            self.call("CloseHandle", pb.CloseRequest(
+                header=pb.Header(session_id=self.id), report=report, handle=handle))
         except Refused as e:
             if e.code != pb.HANDLE_CLOSED:  # the answer to the first attempt was lost
                 raise
@@ -410,7 +420,8 @@ class Session:
         try:
             if not self.lost.is_set():
                 self.call("EndSession", pb.EndSessionRequest(
-                    header=pb.Header(session_id=self.id)), grace_s=self.lease_end - now())
+                    header=pb.Header(session_id=self.id), report=self.report(*self.held.values())),
+                    grace_s=self.lease_end - now())
         finally:
             with self.one_channel:
                 self.lost.set()
