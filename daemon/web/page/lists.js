@@ -49,7 +49,7 @@ function follow(url, take, fail) {
 /* Sets the text of a live region only if it changes, since a screen reader repeats it. */
 function say(id, text) {
 	if (at(id).textContent !== plain(text))
-		at(id).textContent = plain(text);
+		at(id).replaceChildren(...pieces(text));
 }
 
 /* Shows rows. Their times change every 15 seconds only, so that a selection stays meanwhile. */

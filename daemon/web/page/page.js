@@ -16,13 +16,21 @@ function plain(text) {
 		(c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
+/* Matches a time, a token or session ID, or a number with its unit. */
+const VALUE = /\b(\d{4}-\d\d-\d\d(?: \d\d:\d\d:\d\d)?|\d{8,20}|\d[\d,.]{0,12} (?:ms|s|min|h|days|[KMG]iB))\b/;
+
+/* Returns the pieces of a text. Each value gets its own element, so that it stays on one line. */
+function pieces(text) {
+	return plain(text).split(VALUE).map((piece, i) => i % 2 === 0 ? piece
+		: Object.assign(document.createElement("span"), {className: "nowrap", textContent: piece}));
+}
+
 function make(tag, text, attributes = {}, ...children) {
 	const element = document.createElement(tag);
-	if (text !== null)
-		element.textContent = plain(text);
 	for (const [name, value] of Object.entries(attributes))
 		element.setAttribute(name, value);
-	element.append(...children);
+	element.append(...[text ?? "", ...children].flatMap((child) => child instanceof Node ? child : pieces(child))
+		.filter((child) => child !== ""));
 	return element;
 }
 
@@ -336,16 +344,15 @@ function render(s) {
 	document.title = `${mood === "good" ? "" : mood === "warn" ? "⚠ " : "✕ "}${plain(s.cell)}/${s.replica} chubby`
 		+ (VIEW === "overview" ? "" : `: ${VIEW} ${plain(argument("path") || argument("id"))}`);
 	at("title").textContent = `Cell ${plain(s.cell)}, as replica ${s.replica} sees it`;
-	if (at("verdict").textContent !== sentence)
-		at("verdict").textContent = sentence;
+	say("verdict", sentence);
 	at("verdict").className = mood;
 	at("trouble").hidden = s.trouble === "";
-	at("trouble").textContent = plain(s.trouble);
+	say("trouble", s.trouble);
 	if (isFirst)
 		VIEWS[VIEW].open?.();
 	VIEWS[VIEW].update?.(s);
 	showWaits(s);
-	at("freshness").textContent = `As of ${clock(s.now)}, revision ${number(s.revision)}, version ${plain(s.version)}.`;
+	say("freshness", `As of ${clock(s.now)}, revision ${s.revision}, version ${s.version}.`);
 }
 
 async function ask() {
@@ -358,9 +365,9 @@ async function ask() {
 		wait = latest.board ? EVERY_MS : EVERY_MS / 10;
 	} catch (error) {
 		at("verdict").className = "bad";
-		at("verdict").textContent = error.cause === 403 ? plain(error.message.replaceAll("\n", " ")) : latest
+		say("verdict", error.cause === 403 ? error.message.replaceAll("\n", " ") : latest
 			? `This replica does not answer since ${clock(latest.now)}; what follows is older.`
-			: `This replica does not answer: ${plain(error.message)}`;
+			: `This replica does not answer: ${error.message}`);
 	}
 	setTimeout(ask, wait);
 }

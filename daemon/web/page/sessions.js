@@ -25,6 +25,6 @@ function drawSession(page) {
 }
 
 function openSession() {
-	at("session-title").textContent = `Session ${plain(argument("id"))}`;
+	say("session-title", `Session ${argument("id")}`);
 	followList(drawSession);
 }

@@ -228,7 +228,7 @@ function showWaits({board, now}) {
 	at("knot-part").textContent = waitsLeftOut(board, trees);
 	show("circles", board.circles, (circles) => circles.map(drawCircle));
 	at("circles").querySelectorAll(".age").forEach((age, i) => {
-		age.textContent = `for ${span(now - board.circles[i].since)}`;
+		age.replaceChildren(...pieces(`for ${span(now - board.circles[i].since)}`));
 	});
 	/* The browser could not follow a link to this section while it was hidden. */
 	if (wasHidden && location.hash === "#knot")
