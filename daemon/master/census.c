@@ -1,7 +1,9 @@
 #include "master/census.h"
 
+#include "master/inspect/since.h"
 #include "master/lines/by_session.h"
 #include "master/lines/line.h"
+#include "master/requests/activity.h"
 
 static struct census_line describe(const struct master *m, const struct line *l)
 {
@@ -44,10 +46,11 @@ bool master_census(const struct master *m, struct census *c, uint32_t steps,
 	return c->kind == LINE_KINDS;
 }
 
-uint32_t master_slot_waiters(struct master *m, const struct moment *at, struct bytes path,
-			     uint32_t first, uint32_t limit, struct census_waiter *ret_waiters)
+uint32_t master_line_waiters(struct master *m, const struct moment *at, struct bytes path,
+			     bool is_queue, uint32_t first, uint32_t limit,
+			     struct census_waiter *ret_waiters)
 {
-	const struct line *l = line_find(&m->lines, LINE_OF_SLOTS, path);
+	const struct line *l = line_find(&m->lines, is_queue ? LINE_OF_JOBS : LINE_OF_SLOTS, path);
 	const struct line_waiter *all[LINE_SHOWN_MAX];
 	/* The session clock was last advanced at the previous event. */
 	const int64_t lag_ms = (at->now_ns - m->last_now_ns) / NS_PER_MS;
@@ -73,4 +76,38 @@ uint32_t master_line_waits_of(struct master *m, struct session_id session)
 	     w = line_waiter_next(w))
 		count++;
 	return count;
+}
+
+bool master_lease_of(const struct master *m, struct session_id session,
+		     struct census_lease *ret_lease)
+{
+	const struct lease *l;
+
+	/* lease_find() may load the lease, but the master must change only during an event. */
+	HASH_FIND(hh, m->sessions.leases, &session.n, sizeof(session.n), l);
+	if (l == NULL)
+		return false;
+	*ret_lease = (struct census_lease){lease_overdue_ns(m, l),
+					   time_later(lease_ends_at(l) - m->session_now_ns, 0)};
+	return true;
+}
+
+int64_t master_lock_delay_left_ns(const struct master *m, const struct node *n)
+{
+	return lock_delay_left_ns(m, n);
+}
+
+const struct node *master_holder_awaits(struct master *m, const struct node *n,
+					struct session_id holder, uint32_t steps)
+{
+	struct viewer v = {.sees_all = true,
+			   .steps = ACTIVITY_STEPS_MAX - steps,
+			   .rights_until = UINT64_MAX};
+
+	return holder_awaited(m, &v, n, holder);
+}
+
+int64_t master_age_ms(const struct master *m, const struct moment *at)
+{
+	return at->wall_unix_ms - master_since_unix_ms(m, at);
 }

@@ -115,10 +115,10 @@ static const struct node *awaited_line(struct master *m, struct viewer *v, struc
 	return n;
 }
 
-void holder_add_awaited(struct master *m, struct viewer *v, const struct node *n,
-			struct wire_lock_party *p)
+const struct node *holder_awaited(struct master *m, struct viewer *v, const struct node *n,
+				  struct session_id session)
 {
-	const struct session *holder = cell_session(m->cell, p->session);
+	const struct session *holder = cell_session(m->cell, session);
 	const struct node *found = NULL;
 
 	for (const struct session *s = holder; s != NULL && found == NULL && viewer_step(m, v);
@@ -129,6 +129,14 @@ void holder_add_awaited(struct master *m, struct viewer *v, const struct node *n
 		if (found == NULL && (s == holder || sees_session(m, v, s->id)))
 			found = awaited_line(m, v, s->id);
 	}
+	return found;
+}
+
+void holder_add_awaited(struct master *m, struct viewer *v, const struct node *n,
+			struct wire_lock_party *p)
+{
+	const struct node *found = holder_awaited(m, v, n, p->session);
+
 	if (found != NULL)
 		p->awaited_path = output_path(m, output_alias(m, found->path, found->instance));
 }

@@ -32,6 +32,9 @@ int64_t lease_overdue_ns(const struct master *m, const struct lease *l);
 /* Sets the overdue time and the expiry of a holder or a waiter, and a holder's lock-delay. */
 void party_add_lease(struct master *m, const struct viewer *v, const struct node *n,
 		     struct wire_lock_party *p);
+/* Returns the lock, semaphore or queue that a holder of `n` waits for, or NULL. */
+const struct node *holder_awaited(struct master *m, struct viewer *v, const struct node *n,
+				  struct session_id session);
 void holder_add_awaited(struct master *m, struct viewer *v, const struct node *n,
 			struct wire_lock_party *p);
 /* Sets the held and awaited counts, and returns the steps that this took. */

@@ -256,7 +256,7 @@ static bool next_recipe(struct board *b, const struct cell *cell)
 	if (n != NULL)
 		add_element(b, before,
 			    json_add(&b->text, b->written > 0 ? "," : "") &&
-				    board_add_recipe(&b->text, cell, n));
+				    board_add_recipe(&b->text, cell, NULL, n));
 	return false;
 }
 
@@ -301,7 +301,7 @@ static bool next_session(struct board *b, const struct cell *cell)
 	b->after = s->id.n;
 	return !add_element(b, before,
 			    json_add(&b->text, b->written > 0 ? "," : "") &&
-				    board_add_session_row(&b->text, cell, s) &&
+				    board_add_session_row(&b->text, cell, NULL, s) &&
 				    json_add(&b->text, "}"));
 }
 

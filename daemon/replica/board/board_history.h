@@ -14,6 +14,13 @@ enum board_reveal {
 	BOARD_REVEAL_ALL,
 };
 
+/* `n` may be NULL. */
+static inline bool board_may_reveal(enum board_reveal reveal, const struct node *n)
+{
+	return reveal == BOARD_REVEAL_ALL ||
+	       (reveal == BOARD_REVEAL_PUBLIC && n != NULL && node_acl(n)[ACL_READ].size == 0);
+}
+
 /* Finds the path inside the cell for /ls/CELL/PATH. Returns NULL, or what is wrong. */
 const char *board_inner_path(const struct cell *cell, struct bytes full_path,
 			     struct bytes *ret_path);

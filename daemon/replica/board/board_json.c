@@ -7,6 +7,7 @@
 #include "base/formats/json.h"
 
 #define HOLDS_SHOWN 4
+#define AWAITED_STEPS 128 /* to find what one holder waits for */
 
 static const char *mode_name(enum lock_mode mode)
 {
@@ -36,9 +37,44 @@ bool board_add_session(struct buffer *b, const struct cell *cell, struct session
 	       json_add(b, ",\"principal\":") && json_text(b, s->principal);
 }
 
-bool board_add_session_row(struct buffer *b, const struct cell *cell, const struct session *s)
+bool board_add_party(struct buffer *b, const struct cell *cell, const struct master *master,
+		     struct session_id id, struct bytes owner)
 {
-	return board_add_session(b, cell, s->id) &&
+	struct census_lease lease;
+
+	if (!board_add_session(b, cell, id) || !board_add_owner(b, owner))
+		return false;
+	return master == NULL || !master_lease_of(master, id, &lease) ||
+	       json_add(b, ",\"overdue_ms\":%" PRId64 ",\"expires_in_ms\":%" PRId64,
+			lease.overdue_ns / NS_PER_MS, lease.expires_in_ns / NS_PER_MS);
+}
+
+bool board_add_hold(struct buffer *b, struct master *master, const struct node *n,
+		    const struct lock_holder *h)
+{
+	const struct node *awaited = master != NULL ? master_holder_awaits(master, n, h->session,
+									   AWAITED_STEPS)
+						    : NULL;
+
+	return json_add(b, ",\"since\":%" PRId64 ",\"lock_delay_ms\":%" PRId64, h->since_unix_ms,
+			h->lock_delay_ns / NS_PER_MS) &&
+	       (awaited == NULL ||
+		(json_add(b, ",\"awaited_path\":") && board_add_path(b, awaited)));
+}
+
+bool board_add_delay(struct buffer *b, const struct master *master, const struct node *n)
+{
+	if (n == NULL || n->lock->delay_ns <= 0)
+		return true;
+	return json_add(b, ",\"lock_delay_ms\":%" PRId64, n->lock->delay_ns / NS_PER_MS) &&
+	       (master == NULL || json_add(b, ",\"lock_delay_left_ms\":%" PRId64,
+					   master_lock_delay_left_ns(master, n) / NS_PER_MS));
+}
+
+bool board_add_session_row(struct buffer *b, const struct cell *cell, const struct master *master,
+			   const struct session *s)
+{
+	return board_add_party(b, cell, master, s->id, BYTES_NONE) &&
 	       json_add(b, ",\"lock_count\":%u,\"lease_ms\":%" PRId64 ",\"since\":%" PRId64,
 			s->lock_count, s->lease_ns / NS_PER_MS, s->created_unix_ms);
 }
@@ -144,6 +180,7 @@ static bool add_wait(struct buffer *b, const struct cell *cell, const struct loc
 struct lock_form {
 	uint32_t first, holders, waiters;
 	bool in_recipe, for_graph;
+	struct master *master;
 };
 
 static bool add_lock(struct buffer *b, const struct cell *cell, const struct node *n,
@@ -151,7 +188,7 @@ static bool add_lock(struct buffer *b, const struct cell *cell, const struct nod
 {
 	const struct lock *l = n->lock;
 	bool fits = json_add(b, "{\"path\":") && board_add_path(b, n) &&
-		    board_add_full_path(b, cell, n) &&
+		    board_add_full_path(b, cell, n) && board_add_delay(b, f.master, n) &&
 		    json_add(b, ",\"in_recipe\":%s", f.in_recipe ? "true" : "false") &&
 		    json_add(b,
 			     ",\"mode\":\"%s\",\"token\":%" PRIu64 ",\"delayed\":%s,"
@@ -160,17 +197,18 @@ static bool add_lock(struct buffer *b, const struct cell *cell, const struct nod
 			     l->delay_ns > 0 ? "true" : "false", l->holder_count, l->waiter_count);
 
 	for (uint32_t i = f.first; fits && i < l->holder_count && i - f.first < f.holders; i++) {
+		const struct lock_holder *h = lock_holder_at(l, i);
+
 		fits = json_add(b, i > f.first ? "," : "") &&
-		       board_add_session(b, cell, lock_holder_at(l, i)->session) &&
-		       board_add_owner(b, lock_holder_at(l, i)->owner) &&
-		       json_add(b, ",\"since\":%" PRId64 "}", lock_holder_at(l, i)->since_unix_ms);
+		       board_add_party(b, cell, f.master, h->session, h->owner) &&
+		       board_add_hold(b, f.master, n, h) && json_add(b, "}");
 	}
 	fits = fits && json_add(b, "],\"waiters\":[");
 	for (uint32_t i = f.first; fits && i < l->waiter_count && i - f.first < f.waiters; i++) {
 		const struct lock_waiter *w = lock_waiter_at(l, i);
 
 		fits = json_add(b, i > f.first ? "," : "") &&
-		       board_add_session(b, cell, w->session) && board_add_owner(b, w->owner) &&
+		       board_add_party(b, cell, f.master, w->session, w->owner) &&
 		       add_holds(b, cell, w->session) &&
 		       (!f.for_graph || add_wait(b, cell, l, i)) &&
 		       json_add(b, ",\"probe\":%s", w->probe ? "true" : "false") &&
@@ -182,19 +220,32 @@ static bool add_lock(struct buffer *b, const struct cell *cell, const struct nod
 	return fits && json_add(b, "]}");
 }
 
-bool board_add_lock(struct buffer *b, const struct cell *cell, const struct node *n, bool in_recipe)
+static struct lock_form graph_form(struct master *master, bool in_recipe)
 {
-	const struct lock_form form = {.holders = BOARD_HOLDERS_SHOWN,
-				       .waiters = BOARD_WAITERS_SHOWN,
-				       .in_recipe = in_recipe,
-				       .for_graph = true};
-
-	return add_lock(b, cell, n, form);
+	return (struct lock_form){.holders = BOARD_HOLDERS_SHOWN,
+				  .waiters = BOARD_WAITERS_SHOWN,
+				  .in_recipe = in_recipe,
+				  .for_graph = true,
+				  .master = master};
 }
 
-bool board_add_lock_part(struct buffer *b, const struct cell *cell, const struct node *n,
-			 uint32_t first, uint32_t count)
+bool board_add_lock(struct buffer *b, const struct cell *cell, const struct node *n, bool in_recipe)
+{
+	return add_lock(b, cell, n, graph_form(NULL, in_recipe));
+}
+
+bool board_add_recipe_lock(struct buffer *b, const struct cell *cell, struct master *master,
+			   const struct node *n)
+{
+	return add_lock(b, cell, n, graph_form(master, true));
+}
+
+bool board_add_lock_part(struct buffer *b, const struct cell *cell, struct master *master,
+			 const struct node *n, uint32_t first, uint32_t count)
 {
 	return add_lock(b, cell, n,
-			(struct lock_form){.first = first, .holders = count, .waiters = count});
+			(struct lock_form){.first = first,
+					   .holders = count,
+					   .waiters = count,
+					   .master = master});
 }

@@ -24,6 +24,7 @@
 struct listing {
 	const struct board_source *from;
 	const struct cell *cell;
+	enum board_reveal reveal;
 	struct buffer *text;
 	struct bytes prefix; /* of paths inside the cell; at least "/" */
 	struct bytes words;  /* in lower case; empty: every row matches */
@@ -179,10 +180,10 @@ static bool list_lock(struct listing *l, const struct node *n)
 		return false;
 	begin_row(l);
 	if (recipe == NULL || recipe->path.size < l->prefix.size) {
-		CHECK(board_add_lock_part(l->text, l->cell, n, 0, PARTIES_LISTED));
+		CHECK(board_add_lock_part(l->text, l->cell, l->from->master, n, 0, PARTIES_LISTED));
 		return true;
 	}
-	CHECK(board_add_recipe(l->text, l->cell, recipe));
+	CHECK(board_add_recipe(l->text, l->cell, l->from->master, recipe));
 	l->recipe = recipe;
 	l->recipe_visits += board_recipe_visits(l->cell, recipe);
 	return true;
@@ -237,7 +238,7 @@ static const char *show_lock(struct listing *l, struct bytes full_path, uint64_t
 	const struct node *n = trouble == NULL ? cell_node_shown_at(l->cell, path) : NULL;
 	const struct lock *lock = n != NULL ? n->lock : NULL;
 	const uint64_t next = first + BOARD_PAGE_ROWS;
-	uint32_t slot_rows;
+	uint32_t slot_rows, worker_rows;
 
 	if (trouble != NULL)
 		return trouble;
@@ -245,12 +246,23 @@ static const char *show_lock(struct listing *l, struct bytes full_path, uint64_t
 		return "the argument after is beyond the longest possible queue";
 	CHECK(json_add(l->text, "{\"slots\":"));
 	slot_rows = board_add_slots(l->text, l->from, n, (uint32_t)first);
+	CHECK(json_add(l->text, ",\"workers\":"));
+	worker_rows = board_add_workers(l->text, l->from, n, (uint32_t)first);
+	if (n != NULL && board_may_reveal(l->reveal, n))
+		CHECK(json_add(l->text, ",\"has_contents\":%s,\"has_children\":%s",
+			       n->contents.size > 0 ? "true" : "false",
+			       n->child_count > 0 ? "true" : "false"));
+	if (l->from->master != NULL)
+		CHECK(json_add(l->text, ",\"master_age_ms\":%" PRId64,
+			       master_age_ms(l->from->master, &l->from->at)));
 	CHECK(json_add(l->text, ",\"rows\":["));
 	if (lock != NULL && lock_is_in_use(lock))
-		CHECK(board_add_lock_part(l->text, l->cell, n, (uint32_t)first, BOARD_PAGE_ROWS));
+		CHECK(board_add_lock_part(l->text, l->cell, l->from->master, n, (uint32_t)first,
+					  BOARD_PAGE_ROWS));
 	end_numbered_page(l,
-			  next < slot_rows || (lock != NULL && (next < lock->holder_count ||
-								next < lock->waiter_count)),
+			  next < slot_rows || next < worker_rows ||
+				  (lock != NULL &&
+				   (next < lock->holder_count || next < lock->waiter_count)),
 			  next);
 	return NULL;
 }
@@ -269,7 +281,7 @@ static uint32_t add_session(struct listing *l, const struct session *s)
 		at = session_lock_from(l->cell, s->id, 0, (struct handle_id){0});
 	for (; at.node != NULL; at = session_lock_next(&at), visited++)
 		awaited += !at.holds;
-	CHECK(board_add_session_row(l->text, l->cell, s) &&
+	CHECK(board_add_session_row(l->text, l->cell, master, s) &&
 	      json_add(l->text, ",\"held_count\":%u,\"awaited_count\":%u}", s->lock_count - awaited,
 		       awaited + in_lines));
 	return visited;
@@ -333,7 +345,8 @@ static void show_session(struct listing *l, struct session_id id, uint64_t after
 
 		if (n != NULL && n->lock != NULL) {
 			begin_row(l);
-			CHECK(board_add_lock_part(l->text, l->cell, n, 0, PARTIES_LISTED));
+			CHECK(board_add_lock_part(l->text, l->cell, l->from->master, n, 0,
+						  PARTIES_LISTED));
 		}
 		after = instance;
 	}
@@ -419,6 +432,7 @@ bool board_lookup(const struct board_source *from, const struct web_question *q,
 {
 	struct listing l = {.from = from,
 			    .cell = from->cell,
+			    .reveal = reveal,
 			    .text = ret_text,
 			    .prefix = bytes_of_text("/")};
 	const char *trouble;

@@ -23,7 +23,7 @@ struct board_source {
 };
 
 /* Makes `ret_text`, which the caller releases. False: the question is wrong, and the text says why.
- * `reveal` applies to histories. */
+ * `reveal` applies to histories, and to whether a node has contents or children. */
 bool board_lookup(const struct board_source *from, const struct web_question *q,
 		  enum board_reveal reveal, struct buffer *ret_text);
 

@@ -162,8 +162,8 @@ static void count_part(struct usage *u, const struct lock *l, uint32_t part)
 }
 
 /* The users of a semaphore that have no slot wait for one. */
-static bool add_waiters(struct buffer *b, const struct cell *cell, const struct lock *users,
-			struct usage *u)
+static bool add_waiters(struct buffer *b, const struct cell *cell, const struct master *master,
+			const struct lock *users, struct usage *u)
 {
 	bool fits = json_add(b, ",\"waiters\":[");
 	uint32_t shown = 0;
@@ -178,15 +178,14 @@ static bool add_waiters(struct buffer *b, const struct cell *cell, const struct 
 			u->inside[k].n = 0;
 		else
 			fits = json_add(b, shown++ > 0 ? "," : "") &&
-			       board_add_session(b, cell, h->session) &&
-			       board_add_owner(b, h->owner) &&
+			       board_add_party(b, cell, master, h->session, h->owner) &&
 			       json_add(b, ",\"since\":%" PRId64 "}", h->since_unix_ms);
 	}
 	return fits && json_add(b, "]");
 }
 
-static bool add_parts(struct buffer *b, const struct cell *cell, const struct node *directory,
-		      const struct recipe *r)
+static bool add_parts(struct buffer *b, const struct cell *cell, const struct master *master,
+		      const struct node *directory, const struct recipe *r)
 {
 	struct usage u = {0};
 	bool fits;
@@ -209,13 +208,13 @@ static bool add_parts(struct buffer *b, const struct cell *cell, const struct no
 		const struct user *user = &u.users[i];
 
 		fits = json_add(b, i > 0 ? "," : "") &&
-		       board_add_session(b, cell, user->holder->session) &&
-		       board_add_owner(b, user->holder->owner) &&
+		       board_add_party(b, cell, master, user->holder->session,
+				       user->holder->owner) &&
 		       json_add(b, ",\"first_part\":%u,\"part_count\":%u,\"since\":%" PRId64 "}",
 				user->first, user->count, user->holder->since_unix_ms);
 	}
 	return fits && json_add(b, "]") &&
-	       (r->kind->most != SLOTS_MAX || add_waiters(b, cell, r->users, &u));
+	       (r->kind->most != SLOTS_MAX || add_waiters(b, cell, master, r->users, &u));
 }
 
 uint32_t board_recipe_visits(const struct cell *cell, const struct node *directory)
@@ -225,17 +224,18 @@ uint32_t board_recipe_visits(const struct cell *cell, const struct node *directo
 	return recognize(cell, directory, &r) && r.kind != NULL ? r.kind->most : 1;
 }
 
-bool board_add_recipe(struct buffer *b, const struct cell *cell, const struct node *directory)
+bool board_add_recipe(struct buffer *b, const struct cell *cell, struct master *master,
+		      const struct node *directory)
 {
 	struct recipe r;
 
 	if (!recognize(cell, directory, &r) ||
 	    !json_add(b, "{\"kind\":\"%s\"", r.kind != NULL ? r.kind->name : "election") ||
 	    !board_add_full_path(b, cell, directory) ||
-	    (r.kind != NULL && !add_parts(b, cell, directory, &r)))
+	    (r.kind != NULL && !add_parts(b, cell, master, directory, &r)))
 		return false;
 	if (directory->lock == NULL)
 		return json_add(b, ",\"lock\":null}");
-	return json_add(b, ",\"lock\":") && board_add_lock(b, cell, directory, true) &&
+	return json_add(b, ",\"lock\":") && board_add_recipe_lock(b, cell, master, directory) &&
 	       json_add(b, "}");
 }

@@ -6,6 +6,7 @@
 #define CHUBBY_REPLICA_BOARD_RECIPES_H
 
 #include "cell/cell.h"
+#include "master/master.h"
 
 #define BOARD_PARTS_MAX 1024
 #define BOARD_PART_PATH_BYTES (CELL_NUMBERED_PATH_BYTES + 32)
@@ -27,7 +28,9 @@ struct bytes board_part_path(const struct board_parts *parts, uint32_t index,
 const struct node *board_recipe_of(const struct cell *cell, const struct node *n);
 /* Returns the number of nodes that board_add_recipe() looks up. */
 uint32_t board_recipe_visits(const struct cell *cell, const struct node *directory);
-/* Adds an object for a directory that board_recipe_of() returns. False: the buffer is full. */
-bool board_add_recipe(struct buffer *b, const struct cell *cell, const struct node *directory);
+/* Adds an object for a directory that board_recipe_of() returns. `master` may be NULL.
+ * False: the buffer is full. */
+bool board_add_recipe(struct buffer *b, const struct cell *cell, struct master *master,
+		      const struct node *directory);
 
 #endif

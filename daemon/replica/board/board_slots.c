@@ -17,21 +17,31 @@
 struct usage {
 	uint32_t held, delayed;
 	const struct node *nodes[BOARD_PARTS_MAX]; /* those that are held */
+	const struct node
+		*next_free; /* the one whose lock-delay ends first, if the master is asked */
 };
 
-static void usage_read(const struct cell *cell, const struct board_parts *parts, struct usage *u)
+static void usage_read(const struct board_source *from, const struct board_parts *parts,
+		       struct usage *u)
 {
 	u->held = u->delayed = 0;
+	u->next_free = NULL;
 	for (uint32_t i = 0; i < parts->count; i++) {
 		char text[BOARD_PART_PATH_BYTES];
-		const struct node *n = cell_node_at(cell, board_part_path(parts, i, text));
+		const struct node *n = cell_node_at(from->cell, board_part_path(parts, i, text));
 
 		if (n == NULL || n->lock == NULL)
 			continue;
-		if (n->lock->holder_count > 0)
+		if (n->lock->holder_count > 0) {
 			u->nodes[u->held++] = n;
-		else
-			u->delayed += n->lock->delay_ns > 0;
+		} else if (n->lock->delay_ns > 0) {
+			u->delayed++;
+			if (from->master != NULL &&
+			    (u->next_free == NULL ||
+			     master_lock_delay_left_ns(from->master, n) <
+				     master_lock_delay_left_ns(from->master, u->next_free)))
+				u->next_free = n;
+		}
 	}
 }
 
@@ -156,7 +166,7 @@ void board_find_semaphores(const struct board_source *from, struct bytes prefix,
 		ret_found->is_complete = false;
 }
 
-/* ---- one semaphore or shard group ----------------------------------------------------------- */
+/* ---- one semaphore, shard group or queue ---------------------------------------------------- */
 
 static int by_number(const void *left, const void *right)
 {
@@ -199,6 +209,20 @@ static uint32_t infer_waiters(const struct lock *users, const struct usage *u, u
 	return count;
 }
 
+/* Closes an object after the page of its `count` waiters that begins at `first`. */
+static void end_with_waiters(struct buffer *b, const struct board_source *from,
+			     const struct census_waiter page[BOARD_PAGE_ROWS], uint32_t first,
+			     uint32_t count)
+{
+	CHECK(json_add(b, ",\"waiters\":["));
+	for (uint32_t i = 0; first + i < count && i < BOARD_PAGE_ROWS; i++)
+		CHECK(json_add(b, i > 0 ? "," : "") &&
+		      board_add_party(b, from->cell, from->master, page[i].session,
+				      page[i].owner) &&
+		      json_add(b, ",\"since\":%" PRId64 "}", page[i].since_unix_ms));
+	CHECK(json_add(b, "]}"));
+}
+
 uint32_t board_add_slots(struct buffer *b, const struct board_source *from, const struct node *n,
 			 uint32_t first)
 {
@@ -208,9 +232,9 @@ uint32_t board_add_slots(struct buffer *b, const struct board_source *from, cons
 	uint32_t waiting = 0;
 	struct usage u;
 
-	usage_read(cell, &parts, &u);
+	usage_read(from, &parts, &u);
 	if (parts.is_semaphore && from->master != NULL)
-		waiting = master_slot_waiters(from->master, &from->at, n->path, first,
+		waiting = master_line_waiters(from->master, &from->at, n->path, false, first,
 					      BOARD_PAGE_ROWS, waiters);
 	if (parts.is_semaphore && waiting == 0)
 		waiting = infer_waiters(parts.file->lock, &u, first, waiters);
@@ -218,24 +242,40 @@ uint32_t board_add_slots(struct buffer *b, const struct board_source *from, cons
 		CHECK(json_add(b, "null"));
 		return 0;
 	}
-	CHECK(json_add(b,
-		       "{\"kind\":\"%s\",\"holder_count\":%u,\"waiter_count\":%u,\"delayed\":%u,"
-		       "\"holders\":[",
+	CHECK(json_add(b, "{\"kind\":\"%s\",\"holder_count\":%u,\"waiter_count\":%u,\"delayed\":%u",
 		       parts.is_semaphore ? "semaphore" : "shards", u.held, waiting, u.delayed));
+	if (u.next_free != NULL)
+		CHECK(board_add_delay(b, from->master, u.next_free) &&
+		      json_add(b, ",\"delayed_path\":") && board_add_path(b, u.next_free));
+	CHECK(json_add(b, ",\"holders\":["));
 	for (uint32_t i = first; i < u.held && i - first < BOARD_PAGE_ROWS; i++) {
 		const struct lock_holder *h = &u.nodes[i]->lock->holders[0];
 
-		CHECK(json_add(b, i > first ? "," : "") && board_add_session(b, cell, h->session) &&
-		      board_add_owner(b, h->owner) && json_add(b, ",\"path\":") &&
+		CHECK(json_add(b, i > first ? "," : "") &&
+		      board_add_party(b, cell, from->master, h->session, h->owner) &&
+		      board_add_hold(b, from->master, u.nodes[i], h) && json_add(b, ",\"path\":") &&
 		      board_add_path(b, u.nodes[i]) &&
-		      json_add(b, ",\"since\":%" PRId64 "}", h->since_unix_ms));
+		      json_add(b, ",\"token\":%" PRIu64 "}", u.nodes[i]->lock->period.n));
 	}
-	CHECK(json_add(b, "],\"waiters\":["));
-	for (uint32_t i = 0; first + i < waiting && i < BOARD_PAGE_ROWS; i++)
-		CHECK(json_add(b, i > 0 ? "," : "") &&
-		      board_add_session(b, cell, waiters[i].session) &&
-		      board_add_owner(b, waiters[i].owner) &&
-		      json_add(b, ",\"since\":%" PRId64 "}", waiters[i].since_unix_ms));
-	CHECK(json_add(b, "]}"));
+	CHECK(json_add(b, "]"));
+	end_with_waiters(b, from, waiters, first, waiting);
 	return u.held > waiting ? u.held : waiting;
+}
+
+uint32_t board_add_workers(struct buffer *b, const struct board_source *from, const struct node *n,
+			   uint32_t first)
+{
+	struct census_waiter waiters[BOARD_PAGE_ROWS] = {0};
+	uint32_t waiting = 0;
+
+	if (n != NULL && from->master != NULL)
+		waiting = master_line_waiters(from->master, &from->at, n->path, true, first,
+					      BOARD_PAGE_ROWS, waiters);
+	if (waiting == 0) {
+		CHECK(json_add(b, "null"));
+		return 0;
+	}
+	CHECK(json_add(b, "{\"waiter_count\":%u", waiting));
+	end_with_waiters(b, from, waiters, first, waiting);
+	return waiting;
 }

@@ -1,5 +1,5 @@
 /*
- * The holders and waiters of semaphores and shard groups, for the status page's lookups.
+ * The holders and waiters of semaphores, shard groups and queues, for the status page's lookups.
  *
  * The master knows the waiters of a semaphore. Other replicas infer them from the replicated state:
  * a client that locks the semaphore's count but does not hold a slot is waiting.
@@ -23,5 +23,9 @@ void board_find_semaphores(const struct board_source *from, struct bytes prefix,
  * none is in use. `n` may be NULL. Returns the length of the longer of the two lists. */
 uint32_t board_add_slots(struct buffer *b, const struct board_source *from, const struct node *n,
 			 uint32_t first);
+/* Adds an object with a page of the workers that wait for a job of the queue `n`, or null if there
+ * are none or this replica is not the master. `n` may be NULL. Returns the number of all of them. */
+uint32_t board_add_workers(struct buffer *b, const struct board_source *from, const struct node *n,
+			   uint32_t first);
 
 #endif

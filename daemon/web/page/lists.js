@@ -52,10 +52,18 @@ function say(id, text) {
 		at(id).replaceChildren(...pieces(text));
 }
 
-/* Shows rows. Their times change every 15 seconds only, so that a selection stays meanwhile. */
+/* Shows rows. If only their values have changed, such as remaining times, these are updated in
+ * place, to keep the reader's focus and selection. */
 function showPage(id, rows, build) {
+	const fresh = make("tbody", null, {}, ...rows.map((row) => build(row, latest.now)));
+	const values = [...fresh.querySelectorAll(".nowrap")], texts = values.map((value) => value.textContent);
+	values.forEach((value) => value.replaceChildren());
 	at(id).closest(".scroll").hidden = rows.length === 0;
-	show(id, [rows, Math.floor(latest.now / 15000)], () => rows.map((row) => build(row, latest.now)));
+	show(id, fresh.innerHTML, () => [...fresh.children]);
+	at(id).querySelectorAll(".nowrap").forEach((value, i) => {
+		if (value.textContent !== texts[i])
+			value.textContent = texts[i];
+	});
 }
 
 function showPager(next) {

@@ -1,17 +1,23 @@
 /* The views /locks and /lock. */
 "use strict";
 
-const heldLinks = (p) => p.holds.map(full).flatMap((path, i) => [i > 0 ? ", " : "", linkTo("lock", {path}, make("bdi", path))]);
+const lockLink = (path) => linkTo("lock", {path: full(path)}, make("bdi", full(path)));
+const heldLinks = (p) => p.holds.flatMap((path, i) => [i > 0 ? ", " : "", lockLink(path)]);
+const overdueMark = (p) => p.overdue_ms > 0 ? [make("div", `renewal overdue by ${span(p.overdue_ms)}`, {class: "bad-text"})] : [];
+const overdueNote = (p) => `Renewal overdue by ${span(p.overdue_ms)}. Unless it is renewed, the session expires in ${span(p.expires_in_ms)}.`;
 
-function party(p, now, note = "") {
+/* Only holders show the remaining time of a claim, since the time to live of a waiting claim has
+ * not started yet. */
+function party(p, now, waits, note = "") {
 	const item = make("li", null, {}, linkTo("session", {id: p.session}, make("bdi", nameOf(p))), " ",
 		make("span", null, {class: "faint"}, make("bdi", whereOf(p)), `, for ${span(now - p.since)}${note}`));
 	if (p.claim)
-		item.append(make("span", ", claim", {class: "faint", "data-claim": p.session}));
+		item.append(make("span", waits ? ", claim" : `, claim with ${span(p.claim_left_ms)} left`, {class: "faint"}));
 	if (p.probe)
 		item.append(make("span", ", or for another lock", {class: "faint"}));
 	if (p.holds && p.holds.length > 0 && !p.standby)
 		item.append(make("span", ", holds ", {class: "warn-text"}, ...heldLinks(p)));
+	item.append(...overdueMark(p));
 	return item;
 }
 
@@ -32,20 +38,27 @@ function pathRow(path, about, url, ...cells) {
 	return make("tr", null, {}, make("td", null, {}, make("a", null, {href: url, class: "path"}, code), ...rest, about), ...cells);
 }
 
-const stateOf = (l) => l.holder_count > 0 ? `${l.mode}, token ${l.token}` : l.delayed ? "in lock-delay" : "free";
+const delayOf = (l) => `lock-delay of ${span(l.lock_delay_ms)}`
+	+ (l.lock_delay_left_ms === undefined ? "" : `, ${span(l.lock_delay_left_ms)} left`);
+
+/* A shared lock can be in lock-delay while it still has other holders. */
+function stateOf(l) {
+	return [l.holder_count > 0 && `${l.mode}, token ${l.token}`, l.delayed && `in ${delayOf(l)}`].filter(Boolean).join(", ") || "free";
+}
 
 function lockRow(l, now) {
-	return pathRow(l.full_path, make("div", stateOf(l), {class: "faint"}), urlOf("lock", {path: l.full_path}),
-		parties("held by", l.holders.map((p) => party(p, now)), l.holder_count),
-		parties("awaited by", l.waiters.map((p) => party(p, now)), l.waiter_count));
+	return pathRow(l.full_path, make("div", stateOf(l), {class: l.delayed ? "warn-text" : "faint"}), urlOf("lock", {path: l.full_path}),
+		parties("held by", l.holders.map((p) => party(p, now, false)), l.holder_count),
+		parties("awaited by", l.waiters.map((p) => party(p, now, true)), l.waiter_count));
 }
 
 function recipeRow(r, now) {
 	const l = r.lock ?? {holders: [], waiters: [], holder_count: 0, waiter_count: 0};
-	const calm = (list, note) => list.slice(0, 3).map((p) => party({...p, holds: []}, now, note));
+	const calm = (list, waits, note) => list.slice(0, 3).map((p) => party({...p, holds: []}, now, waits, note));
 	if (r.kind === "election")
-		return pathRow(r.full_path, make("div", `election, token ${l.token}`, {class: "faint"}), urlOf("lock", {path: r.full_path}),
-			parties("leader", calm(l.holders, ", leader"), l.holder_count), parties("standbys", calm(l.waiters, ", standby"), l.waiter_count));
+		return pathRow(r.full_path, make("div", l.delayed ? `election, in ${delayOf(l)}` : `election, token ${l.token}`,
+			{class: l.delayed ? "warn-text" : "faint"}), urlOf("lock", {path: r.full_path}),
+			parties("leader", calm(l.holders, false, ", leader"), l.holder_count), parties("standbys", calm(l.waiters, true, ", standby"), l.waiter_count));
 	const shards = r.kind === "shards", word = shards ? "shard" : "slot";
 	const about = [shards ? `${number(r.taken)} of ${number(r.size)} shards held, ${plural(r.user_count, "worker", "workers")}`
 		: `semaphore, ${r.taken} of ${r.size} slots taken`, r.delayed ? `${number(r.delayed)} in lock-delay` : "",
@@ -54,20 +67,13 @@ function recipeRow(r, now) {
 	return pathRow(r.full_path, make("div", about, {class: r.delayed || (shards && r.taken < r.size) ? "warn-text" : "faint"},
 		" · ", linkTo("lock", {path: r.full_path}, "details")),
 		urlOf("locks", {search: `${r.full_path}/${word}-`}),
-		parties("held by", r.holders.map((p) => party(p, now, p.part_count > 1 ? `, ${p.part_count} ${word}s` : `, ${word} ${p.first_part}`)),
+		parties("held by", r.holders.map((p) => party(p, now, false, p.part_count > 1 ? `, ${p.part_count} ${word}s` : `, ${word} ${p.first_part}`)),
 			r.holders.length, others > 0 ? `and ${plural(others, word, `${word}s`)} at others` : ""),
-		parties("awaited by", calm(r.waiters ?? []), shards ? 0 : Math.max(r.user_count - r.taken, 0)));
+		parties("awaited by", calm(r.waiters ?? [], true), shards ? 0 : Math.max(r.user_count - r.taken, 0)));
 }
 
-/* Shows a page of locks and recipes. Only holders show the remaining time of a claim, since the time
- * to live of a waiting claim has not started yet. */
 function showLockPage(id, rows) {
 	showPage(id, rows, (row, now) => row.kind ? recipeRow(row, now) : lockRow(row, now));
-	const holders = rows.flatMap((row) => (row.lock ?? row).holders ?? []);
-	const left = new Map(holders.map((p) => [String(p.session), p.claim_left_ms]));
-	for (const label of at(id).querySelectorAll("[data-claim]"))
-		if (left.has(label.dataset.claim))
-			label.textContent = `, claim with ${span(left.get(label.dataset.claim))} left`;
 }
 
 function drawLocks(page) {
@@ -111,41 +117,95 @@ function whoCell(p) {
 
 const sinceCell = (p, now) => labelled("since", `${clock(p.since)}, for ${span((p.until ?? now) - p.since)}`);
 
+/* Only the master reports `expires_in_ms`. Other replicas cannot tell whether a holder is healthy. */
+function holderState(p, now) {
+	if (p.claim)
+		return make("div", `Claim until about ${clock(now + p.claim_left_ms)}, ${span(p.claim_left_ms)} left`, {class: "good-text"});
+	if (p.overdue_ms > 0)
+		return make("div", null, {}, make("div", overdueNote(p), {class: "bad-text"}), make("div",
+			`It would then stop blocking the lock in ${span(p.expires_in_ms + p.lock_delay_ms)}.`, {class: "faint"}));
+	return p.expires_in_ms === undefined ? make("div", "Holding") : make("div", "Holding", {class: "good-text"});
+}
+
 function holderRow(p, now) {
-	return make("tr", null, {}, whoCell(p), sinceCell(p, now), labelled("principal", p.principal ?? ""),
-		make("td", p.claim ? `claim until about ${clock(now + p.claim_left_ms)}` : "holds it now", {class: "good-text"}));
+	return make("tr", null, {}, whoCell(p), sinceCell(p, now), labelled("token", p.token), labelled("principal", p.principal ?? ""),
+		make("td", null, {}, holderState(p, now),
+			...(p.awaited_path ? [make("div", "Waiting for ", {class: "warn-text"}, lockLink(p.awaited_path))] : [])));
 }
 
 function waiterRow(p, now) {
 	return make("tr", null, {}, labelled("position", number(p.position)), whoCell(p), sinceCell(p, now),
 		labelled("wants", `${p.mode}${p.claim ? ", as a claim" : ""}${p.probe ? ", or another lock" : p.standby ? ", as a standby" : ""}`),
-		make("td", null, p.holds.length > 0 ? {"data-label": "holds"} : {}, ...heldLinks(p)));
+		make("td", null, {}, p.overdue_ms > 0 ? make("div", overdueNote(p), {class: "bad-text"}) : make("div", "Waiting"),
+			...(p.holds.length > 0 ? [make("div", "Holds ", {}, ...heldLinks(p))] : [])));
 }
 
 function slotsNote(s) {
 	const delayed = s.delayed > 0 ? `, ${number(s.delayed)} in lock-delay` : "";
-	return s.kind === "shards" ? `Shard group: ${plural(s.holder_count, "shard", "shards")} held${delayed}.`
-		: `Semaphore: ${plural(s.holder_count, "slot", "slots")} held${delayed}, ${number(s.waiter_count)} waiting.`;
+	return (s.kind === "shards" ? `Shard group: ${plural(s.holder_count, "shard", "shards")} held${delayed}.`
+		: `Semaphore: ${plural(s.holder_count, "slot", "slots")} held${delayed}, ${number(s.waiter_count)} waiting.`)
+		+ (s.delayed_path ? ` The first lock-delay ends in ${span(s.lock_delay_left_ms)}.` : "");
 }
 
-function lockNote(lock) {
-	const delay = lock.delayed && lock.holder_count === 0 ? " A holder failed or was revoked, so the lock passes on only after the delay." : "";
-	return `Now: ${stateOf(lock)}; ${plural(lock.holder_count, "holder", "holders")}, ${number(lock.waiter_count)} waiting.${delay}`;
+const lockNote = (lock) => `Now: ${stateOf(lock)}; ${plural(lock.holder_count, "holder", "holders")}, ${number(lock.waiter_count)} waiting.`;
+
+/* The latest answers of the replica, which arrive separately. */
+const thisLock = {page: null, holds: []};
+const DELAYING_ENDS = ["session_expired", "session_ended", "revoked", "restored", "died"];
+
+/* Returns the sentence that names the hold whose end began the lock-delay of a lock or a slot. */
+function delayCause(slotPath) {
+	const h = thisLock.holds.find((hold) => hold.path === slotPath && DELAYING_ENDS.includes(hold.end));
+	return !h ? "A lock-delay begins when a holder fails or its lock is revoked. It keeps the lock unavailable until it ends."
+		: `Cause of the lock-delay: the hold of ${who(h)} ended at ${clock(h.until)} (${endOf(h)}).`;
 }
 
-function drawLock({rows: [lock], slots}) {
-	const first = Number(argument("after")) + 1;
-	const numbered = (of) => (of?.waiters ?? []).map((p, i) => ({mode: "a slot", holds: [], ...p, position: first + i}));
-	showPage("holders", [...slots?.holders ?? [], ...lock?.holders ?? []], holderRow);
-	showPage("waiters", [...numbered(slots), ...numbered(lock)], waiterRow);
-	return [slots && slotsNote(slots), lock && lockNote(lock)].filter(Boolean).join(" ") || "Free: nobody holds or awaits this lock.";
+/* Shows what `chubby who` adds to the holders and waiters. */
+function showLockFacts() {
+	if (!thisLock.page)
+		return;
+	const {rows: [lock], slots, has_contents: hasContents, has_children: hasChildren, master_age_ms: age} = thisLock.page;
+	const holders = [...slots?.holders ?? [], ...lock?.holders ?? []], isFree = !slots && !(lock?.holder_count > 0);
+	/* A new master restarts every lease, so a dead holder looks healthy at first. */
+	const mayBeOverdue = holders.some((p) => p.overdue_ms === 0 && age < p.expires_in_ms && p.since < latest.now - age);
+	const facts = [lock?.delayed && delayCause(), slots?.delayed_path && delayCause(slots.delayed_path),
+		latest.restore_wait_ms > 0 && `The restored cell does not grant locks for another ${span(latest.restore_wait_ms)}.`,
+		mayBeOverdue && `The master changed ${span(age)} ago, so an overdue renewal may not show yet.`,
+		isFree && hasContents && "The node has contents, which an application may treat as a lock of its own. “chubby cat” prints them."];
+	show("lock-facts", [facts.filter(Boolean), isFree && hasChildren], ([texts, isParent]) => [...texts.map((text) => make("p", text)),
+		...(isParent ? [make("p", "This node has children. ", {}, linkTo("locks", {search: `${argument("path")}/`}, "Show the locks below it"))] : [])]);
+}
+
+function drawLock(page) {
+	const {rows: [lock], slots, workers} = page, first = Number(argument("after")) + 1;
+	const numbered = (of, mode) => (of?.waiters ?? []).map((p, i) => ({mode, holds: [], ...p, position: first + i}));
+	showPage("holders", [...slots?.holders ?? [], ...lock?.holders.map((p) => ({...p, token: lock.token})) ?? []], holderRow);
+	showPage("waiters", [...numbered(slots, "a slot"), ...numbered(workers, "a job"), ...numbered(lock)], waiterRow);
+	thisLock.page = page;
+	showLockFacts();
+	return [slots && slotsNote(slots), workers && `Queue: ${plural(workers.waiter_count, "worker is", "workers are")} waiting for a job.`,
+		lock && lockNote(lock)].filter(Boolean).join(" ") || "Free: this lock has no holders or waiters.";
+}
+
+const endOf = (h) => h.reason || ENDS[h.end] || h.end;
+
+/* A lost hold is abnormal even if it was released. A failed command is not. */
+function endCell(h) {
+	const isReleased = ENDS[h.end] === "released";
+	const command = h.signal ? `was killed by signal ${h.signal}` : h.exit_status === 0 ? "succeeded"
+		: h.exit_status ? `failed with status ${h.exit_status}` : "";
+	return make("td", null, {"data-label": "end"},
+		make("span", h.lost && isReleased ? "lost: the holder could not renew its lease in time" : endOf(h),
+			{class: h.lost || !isReleased ? "warn-text" : ""}),
+		...(command ? [make("div", `the command ${command}`, {class: h.exit_status === 0 ? "faint" : ""})] : []));
 }
 
 function drawHistory({holds, more}) {
-	say("history-note", !holds ? "This port does not check who asks, so it withholds the earlier holds. Use the command, or set tls-web = yes."
-		: more ? "These are the latest holds. The command shows all." : holds.length === 0 ? "The cell remembers no earlier hold." : "");
-	showPage("holds", holds ?? [], (h, now) => make("tr", null, {}, whoCell(h), sinceCell(h, now), labelled("token", h.token),
-		labelled("end", h.reason || ENDS[h.end] || h.end, ENDS[h.end] === "released" ? "" : "warn-text")));
+	say("history-note", !holds ? "This port does not authenticate its users, so it does not show this history. Run the command below, or set tls-web = yes."
+		: more ? "These are the latest holds. The command below shows all of them." : holds.length === 0 ? "The history has no earlier holds of this lock." : "");
+	showPage("holds", holds ?? [], (h, now) => make("tr", null, {}, whoCell(h), sinceCell(h, now), labelled("token", h.token), endCell(h)));
+	thisLock.holds = holds ?? [];
+	showLockFacts();
 }
 
 function openLock() {

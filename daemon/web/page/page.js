@@ -34,10 +34,9 @@ function make(tag, text, attributes = {}, ...children) {
 	return element;
 }
 
-/* Rebuilds a part of the page only if its data changed: a reader's place and selection stay. */
+/* Rebuilds a part of the page only if its data changed, to keep the reader's focus and selection. */
 function show(id, data, build) {
-	/* showLockPage() updates the remaining times in place. */
-	const key = JSON.stringify(data, (name, value) => name === "claim_left_ms" ? undefined : value);
+	const key = JSON.stringify(data);
 	if (shownBefore.get(id) === key)
 		return;
 	shownBefore.set(id, key);
@@ -348,6 +347,9 @@ function render(s) {
 	at("verdict").className = mood;
 	at("trouble").hidden = s.trouble === "";
 	say("trouble", s.trouble);
+	say("master-only", VIEW === "overview" || VIEW === "space" || s.master === s.replica ? ""
+		: "Only the master's page shows overdue renewals, the remaining time of lock-delays, and all waits. "
+		+ (s.master === 0 ? "This replica does not know of a master." : `The master is replica ${s.master}.`));
 	if (isFirst)
 		VIEWS[VIEW].open?.();
 	VIEWS[VIEW].update?.(s);

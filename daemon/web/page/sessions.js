@@ -5,7 +5,7 @@ const client = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.command].filter(Bo
 
 function sessionRow(p) {
 	return make("tr", null, {}, make("td", null, {class: "id"}, linkTo("session", {id: p.session}, String(p.session))),
-		make("td", null, {}, make("bdi", client(p)), make("span", p.claim ? " claim" : "", {class: "faint"})),
+		make("td", null, {}, make("bdi", client(p)), make("span", p.claim ? " claim" : "", {class: "faint"}), ...overdueMark(p)),
 		labelled("principal", p.principal), labelled("held", number(p.held_count)), labelled("awaited", number(p.awaited_count)),
 		labelled("since", clock(p.since)));
 }
@@ -21,6 +21,7 @@ function drawSession(page) {
 		["Since", clock(p.since)], p.claim ? ["Kind", "claim"] : ["Lease", span(p.lease_ms)],
 		["Locks held", number(p.held_count)], ["Locks awaited", number(p.awaited_count)]]);
 	showLockPage("session-locks", page.rows);
+	say("session-overdue", p?.overdue_ms > 0 ? overdueNote(p) : "");
 	return p ? pageNote(page, "This session does not hold or await a lock.") : "This session has ended, or never existed.";
 }
 

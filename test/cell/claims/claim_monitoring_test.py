@@ -50,4 +50,4 @@ def status_page():
             shows("#lock-rows li", "claim with 9 h left")
             page.shoot("claims")
             page.follow("#lock-rows a.path")
-            shows("#holders tr, #holds tr", "(?s)claim until.*its claim expired")
+            shows("#holders tr, #holds tr", "(?s)Claim until.*its claim expired")

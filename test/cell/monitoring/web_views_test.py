@@ -3,6 +3,8 @@
 With CHUBBY_SHOTS=DIR, Chromium leaves pictures there.
 """
 import json
+import signal
+import subprocess
 import time
 import urllib.error
 import urllib.parse
@@ -142,6 +144,87 @@ def views_have_urls() -> None:
                 "locks": ("#lock-rows tr", "/ls/local/billing/asia"),
                 "space": ("#quota-rows .bad-text", "5 of 5 (100%)")})
         c.allow_restarts()
+
+
+def start(c: cells.Cell, *words: str) -> "subprocess.Popen[bytes]":
+    """Runs the tool with a long command. The end of the case stops it."""
+    return subprocess.Popen([cells.CHUBBY, *words, "--", "sleep", "1000"], env=c.env,
+                            stderr=subprocess.DEVNULL)
+
+
+@case
+def overdue_renewals_are_shown() -> None:
+    """the master's page marks a frozen holder and waiter, and a follower's says that it cannot"""
+    cases.needs("chromium")
+    with cells.Cell(3, tls=False) as c:
+        own = c.wait_master()
+        master = raw.Raw(raw.master_of(c.servers))
+        with Browser(c, own) as page:
+            healthy = start(c, "lock", "/ls/local/healthy")
+            page.go("lock?path=/ls/local/healthy")
+            page.wait_text("#holders .good-text", "Holding")
+            # These two do not renew their sessions.
+            holder, waiter = (web_scene.Client(master, "app", "job", pid) for pid in (1, 2))
+            assert holder.lock("job") and not waiter.lock("job") and not holder.lock("healthy")
+            page.go("lock?path=/ls/local/job")
+            page.wait_text("#holders .bad-text", "Renewal overdue by")
+            page.wait_text("#waiters .bad-text", "the session expires in")
+            page.wait_text("#holders td", "Waiting for /ls/local/healthy")
+            assert not page.texts("#holders .good-text") and not page.texts("#master-only")[0]
+            # The times change, but the row stays, and with it the reader's selection.
+            page.value("window.row = document.querySelector('#holders tr')")
+            before = page.texts("#holders .bad-text")
+            cells.wait_for("a later time", lambda: page.texts("#holders .bad-text") != before)
+            assert page.value("row.isConnected")
+            for url, selector in (("locks", "#lock-rows [data-label='held by']"),
+                                  ("sessions", "#session-rows td"),
+                                  (f"session?id={waiter.id}", "#session-overdue")):
+                page.go(url)
+                page.wait_text(selector, "enewal overdue by")
+            page.go(f"http://127.0.0.1:{c.base + 200 + own % 3 + 1}/lock?path=/ls/local/healthy")
+            page.wait_text("#holders td", f"pid {healthy.pid}")
+            page.wait_text("#master-only", f"The master is replica {own}")
+            assert not page.texts("#holders .good-text")
+
+
+@case
+def unheld_locks_are_explained() -> None:
+    """the page shows the rest and the cause of a lock-delay, idle workers, contents and children"""
+    cases.needs("chromium")
+    with cells.Cell(1, tls=False) as c, Browser(c, 1) as page:
+        for name, options, note in (("job", [], "in lock-delay of 60 s, "),
+                                    ("pool", ["--slots", "2"], "The first lock-delay ends in")):
+            path = f"/ls/local/{name}"
+            holder = start(c, "lock", "--lock-delay", "60s", "--owner", "anna", *options, path)
+            page.go(f"lock?path={path}")
+            page.wait_text("#holders td", "anna")
+            session = page.value("document.querySelector('#holders a').search").split("=")[1]
+            holder.send_signal(signal.SIGSTOP)
+            c.chubby("session", "end", session)
+            page.wait_text("#lock-note", note)
+            page.wait_text("#lock-facts", "the hold of anna")
+            page.wait_text("#lock-facts", "an operator ended its session")
+            before = page.texts("#lock-note")
+            cells.wait_for("the countdown", lambda old=before: page.texts("#lock-note") != old)
+        c.chubby("mkdir", "/ls/local/team")
+        c.chubby("put", "/ls/local/team/report", "secret")
+        start(c, "queue", "take", "/ls/local/emails")
+        for path, selector, words in (("team/report", "#lock-facts", "The node has contents"),
+                                      ("team", "#lock-facts a", "Show the locks below it"),
+                                      ("emails", "#waiters td", "a job")):
+            page.go(f"lock?path=/ls/local/{path}")
+            page.wait_text(selector, words)
+        assert "secret" not in json.dumps(look_up(c, "lock", path="/ls/local/team/report"))
+
+
+@case
+def protected_contents_are_not_mentioned() -> None:
+    """a plaintext port does not tell whether a node with a read ACL has contents"""
+    with cells.Cell(1, tls=True) as c:
+        c.chubby("put", "/ls/local/file", "x")
+        assert look_up(c, "lock", path="/ls/local/file")["has_contents"]
+        c.chubby("acl", "set", "/ls/local/file", "--read", "administer")
+        assert "has_contents" not in look_up(c, "lock", path="/ls/local/file")
 
 
 # Measures in the browser, from the input to the frame that shows its result.
