@@ -43,7 +43,8 @@ void meters_master(struct meters *m, struct replica_id master)
 {
 	if (master.n == 0 && m->master.n != 0)
 		meters_event(m, "election", clock_wall_unix_ms(),
-			     "replica %u is master no more, and nobody else is yet", m->master.n);
+			     "replica %u is no longer the master, and no new master is known yet",
+			     m->master.n);
 	m->master = master;
 }
 

@@ -38,7 +38,7 @@ function follow(url, take, fail) {
 				}
 			} catch (error) {
 				if (!stopped)
-					fail(`the replica does not answer (${error.message})`, false);
+					fail(`the replica is not responding (${error.message})`, false);
 			}
 			await new Promise((resolve) => setTimeout(resolve, wait));
 		}
@@ -77,8 +77,8 @@ function pageNote({rows, next}, none) {
 	if (rows.length > 0)
 		return "";
 	if (next !== null)
-		return "Nothing matches so far. The next page continues the search.";
-	return argument("after") === "" ? none : "There are no further rows.";
+		return "No matches so far. The next page continues the search.";
+	return argument("after") === "" ? none : "There are no more rows.";
 }
 
 /* Keeps the list of this view current. `draw` shows a page, and returns the sentence above it. */
@@ -91,7 +91,7 @@ function followList(draw) {
 			say(`${VIEW}-note`, draw(page));
 			showPager(page.next);
 		}, (error, refused) => {
-			say(`${VIEW}-note`, `Cannot ${refused ? "show" : "refresh"} this: ${error}.`);
+			say(`${VIEW}-note`, `Cannot ${refused ? "show" : "refresh"} this view: ${error}.`);
 			if (!refused)
 				return;
 			at(`${VIEW}-view`).querySelectorAll(".paged").forEach((table) => table.hidden = true);

@@ -14,7 +14,7 @@ function party(p, now, waits, note = "") {
 	if (p.claim)
 		item.append(make("span", waits ? ", claim" : `, claim with ${span(p.claim_left_ms)} left`, {class: "faint"}));
 	if (p.probe)
-		item.append(make("span", ", or for another lock", {class: "faint"}));
+		item.append(make("span", ", also accepts another lock", {class: "faint"}));
 	if (p.holds && p.holds.length > 0 && !p.standby)
 		item.append(make("span", ", holds ", {class: "warn-text"}, ...heldLinks(p)));
 	item.append(...overdueMark(p));
@@ -48,8 +48,8 @@ function stateOf(l) {
 
 function lockRow(l, now) {
 	return pathRow(l.full_path, make("div", stateOf(l), {class: l.delayed ? "warn-text" : "faint"}), urlOf("lock", {path: l.full_path}),
-		parties("held by", l.holders.map((p) => party(p, now, false)), l.holder_count),
-		parties("awaited by", l.waiters.map((p) => party(p, now, true)), l.waiter_count));
+		parties("holders", l.holders.map((p) => party(p, now, false)), l.holder_count),
+		parties("waiters", l.waiters.map((p) => party(p, now, true)), l.waiter_count));
 }
 
 function recipeRow(r, now) {
@@ -61,15 +61,15 @@ function recipeRow(r, now) {
 			parties("leader", calm(l.holders, false, ", leader"), l.holder_count), parties("standbys", calm(l.waiters, true, ", standby"), l.waiter_count));
 	const shards = r.kind === "shards", word = shards ? "shard" : "slot";
 	const about = [shards ? `${number(r.taken)} of ${number(r.size)} shards held, ${plural(r.user_count, "worker", "workers")}`
-		: `semaphore, ${r.taken} of ${r.size} slots taken`, r.delayed ? `${number(r.delayed)} in lock-delay` : "",
-	shards && r.awaited ? `${number(r.awaited)} awaited` : ""].filter(Boolean).join(", ");
+		: `semaphore, ${r.taken} of ${r.size} slots held`, r.delayed ? `${number(r.delayed)} in lock-delay` : "",
+	shards && r.awaited ? `${number(r.awaited)} with waiters` : ""].filter(Boolean).join(", ");
 	const others = r.holders.reduce((n, p) => n - p.part_count, r.taken);
 	return pathRow(r.full_path, make("div", about, {class: r.delayed || (shards && r.taken < r.size) ? "warn-text" : "faint"},
 		" · ", linkTo("lock", {path: r.full_path}, "details")),
 		urlOf("locks", {search: `${r.full_path}/${word}-`}),
-		parties("held by", r.holders.map((p) => party(p, now, false, p.part_count > 1 ? `, ${p.part_count} ${word}s` : `, ${word} ${p.first_part}`)),
-			r.holders.length, others > 0 ? `and ${plural(others, word, `${word}s`)} at others` : ""),
-		parties("awaited by", calm(r.waiters ?? [], true), shards ? 0 : Math.max(r.user_count - r.taken, 0)));
+		parties("holders", r.holders.map((p) => party(p, now, false, p.part_count > 1 ? `, ${p.part_count} ${word}s` : `, ${word} ${p.first_part}`)),
+			r.holders.length, others > 0 ? `and ${plural(others, word, `${word}s`)} held by others` : ""),
+		parties("waiters", calm(r.waiters ?? [], true), shards ? 0 : Math.max(r.user_count - r.taken, 0)));
 }
 
 function showLockPage(id, rows) {
@@ -84,8 +84,8 @@ function drawLocks(page) {
 	at("look-up").href = urlOf("lock", {path: search});
 	if (!page.all_semaphores)
 		return "Semaphores with waiters may be missing. Search for a path prefix, or use the master's page.";
-	return pageNote(page, search !== "" ? "No lock in use matches."
-		: argument("awaited") === "1" ? "Nobody waits for a lock." : "Nobody holds a lock.");
+	return pageNote(page, search !== "" ? "No lock in use matches the search."
+		: argument("awaited") === "1" ? "No lock has waiters." : "No locks are held.");
 }
 
 function showQueues({board, cell}) {
@@ -107,7 +107,7 @@ function showQueues({board, cell}) {
 
 const ENDS = {released: "released", session_closed: "released", session_expired: "its session expired",
 	session_ended: "an operator ended its session", revoked: "revoked", node_deleted: "the node was deleted",
-	restored: "the cell was restored", timed_out: "its claim expired", died: "its process died"};
+	restored: "the cell was restored from a backup", timed_out: "its claim expired", died: "its process died"};
 
 function whoCell(p) {
 	return make("td", null, {}, linkTo("session", {id: p.session}, make("bdi", nameOf(p))), " ",
@@ -115,7 +115,7 @@ function whoCell(p) {
 		...(p.path ? [", ", linkTo("lock", {path: full(p.path)}, p.path.split("/").pop())] : []));
 }
 
-const sinceCell = (p, now) => labelled("since", `${clock(p.since)}, for ${span((p.until ?? now) - p.since)}`);
+const sinceCell = (p, now) => labelled(p.until ? "acquired" : "since", `${clock(p.since)}, for ${span((p.until ?? now) - p.since)}`);
 
 /* Only the master reports `expires_in_ms`. Other replicas cannot tell whether a holder is healthy. */
 function holderState(p, now) {
@@ -135,7 +135,7 @@ function holderRow(p, now) {
 
 function waiterRow(p, now) {
 	return make("tr", null, {}, labelled("position", number(p.position)), whoCell(p), sinceCell(p, now),
-		labelled("wants", `${p.mode}${p.claim ? ", as a claim" : ""}${p.probe ? ", or another lock" : p.standby ? ", as a standby" : ""}`),
+		labelled("requested", `${p.mode}${p.claim ? ", as a claim" : ""}${p.probe ? ", or another lock" : p.standby ? ", as a standby" : ""}`),
 		make("td", null, {}, p.overdue_ms > 0 ? make("div", overdueNote(p), {class: "bad-text"}) : make("div", "Waiting"),
 			...(p.holds.length > 0 ? [make("div", "Holds ", {}, ...heldLinks(p))] : [])));
 }
@@ -143,11 +143,11 @@ function waiterRow(p, now) {
 function slotsNote(s) {
 	const delayed = s.delayed > 0 ? `, ${number(s.delayed)} in lock-delay` : "";
 	return (s.kind === "shards" ? `Shard group: ${plural(s.holder_count, "shard", "shards")} held${delayed}.`
-		: `Semaphore: ${plural(s.holder_count, "slot", "slots")} held${delayed}, ${number(s.waiter_count)} waiting.`)
+		: `Semaphore: ${plural(s.holder_count, "slot", "slots")} held${delayed}, ${plural(s.waiter_count, "waiter", "waiters")}.`)
 		+ (s.delayed_path ? ` The first lock-delay ends in ${span(s.lock_delay_left_ms)}.` : "");
 }
 
-const lockNote = (lock) => `Now: ${stateOf(lock)}; ${plural(lock.holder_count, "holder", "holders")}, ${number(lock.waiter_count)} waiting.`;
+const lockNote = (lock) => `State: ${stateOf(lock)}. ${plural(lock.holder_count, "holder", "holders")}, ${plural(lock.waiter_count, "waiter", "waiters")}.`;
 
 /* The latest answers of the replica, which arrive separately. */
 const thisLock = {page: null, holds: []};
@@ -194,7 +194,7 @@ function endCell(h) {
 	const isReleased = ENDS[h.end] === "released";
 	const command = h.signal ? `was killed by signal ${h.signal}` : h.exit_status === 0 ? "succeeded"
 		: h.exit_status ? `failed with status ${h.exit_status}` : "";
-	return make("td", null, {"data-label": "end"},
+	return make("td", null, {"data-label": "outcome"},
 		make("span", h.lost && isReleased ? "lost: the holder could not renew its lease in time" : endOf(h),
 			{class: h.lost || !isReleased ? "warn-text" : ""}),
 		...(command ? [make("div", `the command ${command}`, {class: h.exit_status === 0 ? "faint" : ""})] : []));
@@ -213,5 +213,5 @@ function openLock() {
 	at("lock-title").replaceChildren(...copyable(path));
 	at("history-command").replaceChildren(...copyable(`chubby history ${quoted(path)}`));
 	followList(drawLock);
-	follow(urlOf("history.json", {path}), drawHistory, (error) => say("history-note", `There is no history: ${error}.`));
+	follow(urlOf("history.json", {path}), drawHistory, (error) => say("history-note", `Cannot show the history: ${error}.`));
 }

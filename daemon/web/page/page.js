@@ -45,6 +45,7 @@ function show(id, data, build) {
 
 const number = (n) => Number(n).toLocaleString("en");
 const plural = (n, one, many) => `${number(n)} ${n === 1 ? one : many}`;
+const listOf = (items) => new Intl.ListFormat("en").format(items);
 
 function byteSize(bytes) {
 	const power = bytes >= 2 ** 30 ? 3 : bytes >= 2 ** 20 ? 2 : 1;
@@ -92,7 +93,7 @@ function copyable(text) {
 			event.clipboardData.setData("text/plain", text);
 			event.preventDefault();
 		}, {once: true});
-		element.textContent = document.execCommand("copy") ? "copied" : "not copied";
+		element.textContent = document.execCommand("copy") ? "copied" : "copy failed";
 		setTimeout(() => element.textContent = "copy", 1500);
 	}, {class: "copy"})];
 }
@@ -110,7 +111,7 @@ function svg(tag, attributes, ...children) {
 const labelled = (label, text, mood = "") =>
 	make("td", text, text === "" ? {} : {"data-label": label, class: mood});
 
-const surveyNote = ({rows, searching, more}) => more ? `Only ${rows.length} are listed; there are more.`
+const surveyNote = ({rows, searching, more}) => more ? `Only the first ${rows.length} are listed.`
 	: searching ? "The replica is still searching this large cell." : "";
 
 const ROWS_AT_FIRST = 25;
@@ -137,40 +138,40 @@ function verdict(s) {
 	const voters = s.replicas.filter((r) => r.voting);
 	const down = voters.filter((r) => !r.takes_part).map((r) => r.id);
 	const missing = down.length === 0 ? ""
-		: ` Replica${down.length > 1 ? "s" : ""} ${down.join(", ")} ${down.length > 1 ? "take" : "takes"} no part.`;
+		: ` Replica${down.length > 1 ? "s" : ""} ${listOf(down.map(String))} ${down.length > 1 ? "are" : "is"} not participating.`;
 	if (s.age_ms > 5000)
-		return ["bad", `This replica hangs: its loop has not turned for ${span(s.age_ms)}.`];
+		return ["bad", `This replica is stuck: its event loop has not run for ${span(s.age_ms)}.`];
 	/* A replica without a quorum may only be partitioned from a cell that works. */
 	if (s.stall && (s.stall.cause !== "no_quorum" || s.master !== 0))
-		return ["bad", `The cell is not committing (for ${span(s.stall.lasted_ms)}): ${s.stall.message}.`];
+		return ["bad", `The cell has not committed a write for ${span(s.stall.lasted_ms)}: ${s.stall.message}.`];
 	if (s.master === 0)
-		return ["bad", `No master is known to this replica: it can grant nothing.${missing}`];
+		return ["bad", `This replica does not know of a master. Locks cannot be granted without one.${missing}`];
 	if (!s.healthy)
-		return ["bad", `This replica takes no part. Replica ${s.master} is master.`];
+		return ["bad", `This replica is not participating in the cell. The master is replica ${s.master}.`];
 	/* A master keeps its title for a moment after it has lost its followers. */
 	if (2 * down.length >= voters.length && down.length > 0)
 		return ["bad", `The cell has lost its quorum.${missing}`];
 	if (s.restore_wait_ms > 0)
-		return ["bad", `The cell was restored, and grants no locks for another ${span(s.restore_wait_ms)}. Reads and writes work.${missing}`];
+		return ["bad", `The cell was restored from a backup, and does not grant locks for another ${span(s.restore_wait_ms)}. Reads and writes are available.${missing}`];
 	if (s.tolerates === 0 && voters.length > 2)
-		return ["bad", `The cell works, but if one more replica fails it stops.${missing}`];
+		return ["bad", `The cell is available, but another replica failure would stop it.${missing}`];
 	const percent = s.capacity_bytes > 0 ? 100 * s.usage_bytes / s.capacity_bytes : 0;
 	if (percent >= 99)
-		return ["bad", `The cell is full: locks work, but new data is refused.${missing}`];
+		return ["bad", `The cell is full: it still serves locks, but refuses new data.${missing}`];
 	if (percent >= 80)
-		return ["warn", `The cell works, but ${Math.round(percent)}% of its capacity is used.${missing}`];
+		return ["warn", `The cell is available, but ${Math.round(percent)}% of its capacity is used.${missing}`];
 	const disks = s.replicas.filter((r) => r.disk !== "ok").map((r) => `a ${r.disk} disk at replica ${r.id}`);
 	if (disks.length > 0)
-		return ["warn", `The cell works, but has ${disks.join(", ")}.${missing}`];
+		return ["warn", `The cell is available, but has ${listOf(disks)}.${missing}`];
 	if (s.tolerates === 0)
-		return ["warn", "The cell works, and no replica may fail."];
+		return ["warn", "The cell is available, but cannot tolerate a replica failure."];
 	return [down.length > 0 ? "warn" : "good",
-		`The cell works. ${s.tolerates} more may fail.${missing}`];
+		`The cell is available and can tolerate ${plural(s.tolerates, "replica failure", "replica failures")}.${missing}`];
 }
 
 function figures(s) {
-	return [["Master", s.master === 0 ? "none" : `replica ${s.master}`], ["May still fail", s.tolerates],
-		["Locks held", number(s.locks_held)], ["Waiting", number(s.lock_waiters)],
+	return [["Master", s.master === 0 ? "none" : `replica ${s.master}`], ["Fault tolerance", plural(s.tolerates, "failure", "failures")],
+		["Locks held", number(s.locks_held)], ["Waiters", number(s.lock_waiters)],
 		["Sessions", number(s.session_count)], ["Files", number(s.nodes - s.znodes)],
 		["Space used", byteSize(s.usage_bytes)], ["Capacity", s.capacity_bytes > 0 ? byteSize(s.capacity_bytes) : "no limit"],
 		...(s.claim_count > 0 ? [["Claims", number(s.claim_count)]] : []),
@@ -210,21 +211,21 @@ const UNDER_WAY = 32;
 
 function replicaRow([r, own, master]) {
 	const silent = !own && r.state === "unknown";
-	const state = r.id === master ? "master" : silent ? "silent" : r.state;
+	const state = r.id === master ? "master" : silent ? "not responding" : r.state;
 	const mark = r.takes_part ? "good-text" : "bad-text";
-	const heard = r.silent_ms < 0 ? "never" : r.silent_ms < 2000 ? "now" : `${span(r.silent_ms)} ago`;
+	const heard = r.silent_ms < 0 ? "never" : r.silent_ms < 2000 ? "just now" : `${span(r.silent_ms)} ago`;
 	const cell = make("td", null, {}, make("span", `${r.takes_part ? "●" : "✕"} ${state}`, {class: mark}));
 	if (!r.voting)
-		cell.append(make("span", " without a vote", {class: "faint"}));
+		cell.append(make("span", " (non-voting)", {class: "faint"}));
 	if (r.disk !== "ok")
 		cell.append(make("div", r.disk === "hung" ? "hung disk" : `slow disk: ${number(r.disk_write_ms)} ms per write`,
 			{class: "warn-text"}));
 	if (r.trouble)
 		cell.append(make("div", r.trouble, {class: "warn-text"}));
-	return make("tr", null, {}, make("td", `${r.id}${own ? " (this one)" : ""}`, {"data-label": "replica"}), cell,
+	return make("tr", null, {}, make("td", `${r.id}${own ? " (this replica)" : ""}`, {"data-label": "replica"}), cell,
 		make("td", r.address),
-		make("td", silent ? "not known" : r.lag <= UNDER_WAY ? "no" : plural(r.lag, "entry", "entries"), {"data-label": "behind"}),
-		make("td", own ? "" : heard, own ? {} : {"data-label": "heard of"}),
+		make("td", silent ? "unknown" : r.lag <= UNDER_WAY ? "none" : plural(r.lag, "entry", "entries"), {"data-label": "lag"}),
+		make("td", own ? "" : heard, own ? {} : {"data-label": "last contact"}),
 		make("td", r.version, {"data-label": "version"}));
 }
 
@@ -266,7 +267,7 @@ function drawTrend({name, format, value, tail = () => undefined}, points) {
 
 function showTrends({trends, master, replica}) {
 	show("trends", trends, (points) => TRENDS.map((trend) => drawTrend(trend, points)));
-	at("trends-note").textContent = "Latency: mean in blue, upper bound of the 99th percentile in gray."
+	at("trends-note").textContent = "The latency graphs show the mean in blue, and an upper bound of the 99th percentile in gray."
 		+ (master === 0 || master === replica ? ""
 			: ` For the cell's requests and commit latency, open the page of the master, replica ${master}.`);
 }
@@ -281,7 +282,7 @@ function showGateways({board, znodes}) {
 		|| (board.gateways.rows.length === 0 ? "No gateway is connected." : "");
 	showRows("gateway-rows", board.gateways.rows, (g) => make("tr", null, {},
 		make("td", null, {}, make("bdi", whereOf(g))),
-		make("td", g.silent ? "✕ silent" : "● has a session", {class: g.silent ? "bad-text" : "good-text"}),
+		make("td", g.silent ? "✕ not responding" : "● has a session", {class: g.silent ? "bad-text" : "good-text"}),
 		labelled("principal", g.principal), labelled("since", clock(g.since))));
 }
 
@@ -301,7 +302,7 @@ function showPrincipals({principals: p}) {
 		return;
 	say("principals-note", `${number(p.tracked)} seen, ${number(p.refused)} persistently refused, `
 		+ `${number(p.expiring)} with an expiring certificate. ` + (p.rows.length === 0
-		? "This port does not name them; run chubby doctor." : "Only the master sees all requests and sessions."));
+		? "This port does not show their names. Run “chubby doctor” to see them." : "Only the master sees all requests and sessions."));
 	at("principals-note").className = p.refused + p.expiring > 0 ? "warn-text" : "faint";
 	at("principals-table").hidden = p.rows.length === 0;
 	show("principal-rows", p.rows, (rows) => rows.map(principalRow));
@@ -342,7 +343,7 @@ function render(s) {
 	latest = s;
 	document.title = `${mood === "good" ? "" : mood === "warn" ? "⚠ " : "✕ "}${plain(s.cell)}/${s.replica} chubby`
 		+ (VIEW === "overview" ? "" : `: ${VIEW} ${plain(argument("path") || argument("id"))}`);
-	at("title").textContent = `Cell ${plain(s.cell)}, as replica ${s.replica} sees it`;
+	at("title").textContent = `Cell ${plain(s.cell)}, replica ${s.replica}`;
 	say("verdict", sentence);
 	at("verdict").className = mood;
 	at("trouble").hidden = s.trouble === "";
@@ -354,7 +355,7 @@ function render(s) {
 		VIEWS[VIEW].open?.();
 	VIEWS[VIEW].update?.(s);
 	showWaits(s);
-	say("freshness", `As of ${clock(s.now)}, revision ${s.revision}, version ${s.version}.`);
+	say("freshness", `Updated at ${clock(s.now)}. Revision ${s.revision}, version ${s.version}.`);
 }
 
 async function ask() {
@@ -368,8 +369,8 @@ async function ask() {
 	} catch (error) {
 		at("verdict").className = "bad";
 		say("verdict", error.cause === 403 ? error.message.replaceAll("\n", " ") : latest
-			? `This replica does not answer since ${clock(latest.now)}; what follows is older.`
-			: `This replica does not answer: ${error.message}`);
+			? `This replica has not responded since ${clock(latest.now)}. The data below may be out of date.`
+			: `This replica is not responding: ${error.message}`);
 	}
 	setTimeout(ask, wait);
 }

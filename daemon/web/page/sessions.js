@@ -6,8 +6,8 @@ const client = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.command].filter(Bo
 function sessionRow(p) {
 	return make("tr", null, {}, make("td", null, {class: "id"}, linkTo("session", {id: p.session}, String(p.session))),
 		make("td", null, {}, make("bdi", client(p)), make("span", p.claim ? " claim" : "", {class: "faint"}), ...overdueMark(p)),
-		labelled("principal", p.principal), labelled("held", number(p.held_count)), labelled("awaited", number(p.awaited_count)),
-		labelled("since", clock(p.since)));
+		labelled("principal", p.principal), labelled("locks held", number(p.held_count)), labelled("waiting for", p.awaited_count > 0 ? plural(p.awaited_count, "lock", "locks") : ""),
+		labelled("started", clock(p.since)));
 }
 
 function drawSessions(page) {
@@ -18,11 +18,11 @@ function drawSessions(page) {
 function drawSession(page) {
 	const p = page.session;
 	showCards("session-facts", !p ? [] : [["Client", client(p)], ["Principal", p.principal || "none"],
-		["Since", clock(p.since)], p.claim ? ["Kind", "claim"] : ["Lease", span(p.lease_ms)],
-		["Locks held", number(p.held_count)], ["Locks awaited", number(p.awaited_count)]]);
+		["Started", clock(p.since)], p.claim ? ["Kind", "claim"] : ["Lease", span(p.lease_ms)],
+		["Locks held", number(p.held_count)], ["Waiting for", plural(p.awaited_count, "lock", "locks")]]);
 	showLockPage("session-locks", page.rows);
 	say("session-overdue", p?.overdue_ms > 0 ? overdueNote(p) : "");
-	return p ? pageNote(page, "This session does not hold or await a lock.") : "This session has ended, or never existed.";
+	return p ? pageNote(page, "This session is not holding or waiting for any locks.") : "This session has ended, or never existed.";
 }
 
 function openSession() {

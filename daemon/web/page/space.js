@@ -20,10 +20,10 @@ function quotaRow(q) {
 
 function drawSpace(page) {
 	showCards("space-figures", [["Nodes", byteSize(page.node_bytes)], ["Sessions", byteSize(page.session_bytes)],
-		["Set aside for lock history", byteSize(page.history_bytes)], ["Reserve beyond the capacity", byteSize(page.reserve_bytes)]]);
+		["Reserved for lock history", byteSize(page.history_bytes)], ["Reserve above the capacity", byteSize(page.reserve_bytes)]]);
 	showPage("quota-rows", page.rows, quotaRow);
 	return pageNote(page, argument("search") + argument("full") === ""
-		? "No directory has a quota. “chubby quota” sets one." : "No quota matches.");
+		? "No directory has a quota. Use “chubby quota” to set one." : "No quota matches.");
 }
 
 function showCapacity(s) {

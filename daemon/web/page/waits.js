@@ -35,8 +35,8 @@ const who = (p) => `${nameOf(p)} (${whereOf(p) || `session ${p.session}`})`;
 function figure(kind, caption, height, parts, sentences) {
 	return make("figure", null, {class: kind}, caption,
 		svg("svg", {viewBox: `0 0 ${WIDTH} ${height}`, role: "img",
-			"aria-label": "A graph of waiting sessions. The same follows in words."}, ...parts),
-		make("details", null, {}, make("summary", "In words"),
+			"aria-label": "A graph of waiting sessions. A text description follows."}, ...parts),
+		make("details", null, {}, make("summary", "Text description"),
 			make("ul", null, {}, ...sentences.map((text) => make("li", text)))));
 }
 
@@ -58,16 +58,16 @@ function drawCircle({length, links}) {
 	});
 	const end = 2 + links.length * STEP, bottom = more > 0 ? end + 30 : end - 2;
 	if (more > 0) {
-		parts.push(line(`${plural(more, "session", "sessions")} more`, 8, end + 15, RIGHT, "lock"));
-		sentences.push(`The cycle goes on with ${plural(more, "session", "sessions")}.`);
+		parts.push(line(plural(more, "more session", "more sessions"), 8, end + 15, RIGHT, "lock"));
+		sentences.push(`The cycle continues with ${plural(more, "more session", "more sessions")}.`);
 	}
 	parts.push(arrow(`M${X} ${more > 0 ? end + 20 : end - 32}V${bottom}H${WIDTH - 4}V${2 + BOX / 2}H${RIGHT + 7}`,
 		RIGHT + 1, 2 + BOX / 2, "left", "dead"));
 	const drawn = figure("circle", make("figcaption", `Deadlock of ${number(length)} sessions, `, {}, make("span", "", {class: "age"})),
 		bottom + 4, parts, sentences);
-	drawn.append(make("p", `To end it, stop one of these programs, or end the session of ${who(links[0])}:`),
+	drawn.append(make("p", `To resolve it, stop one of these programs, or end the session of ${who(links[0])}:`),
 		make("p", null, {}, ...copyable(`chubby session end ${links[0].session}`)),
-		make("p", "If that client cannot be notified, it may keep running beside the next holder. The command prints until when."));
+		make("p", "If that client cannot be notified, it may still be running when the next holder starts. The command prints how long this risk lasts."));
 	return drawn;
 }
 
@@ -124,16 +124,16 @@ function addRows(tree, n, depth, seen) {
 	if (n.queues.size === 0)
 		return;
 	if (seen.has(n) || depth === DEPTH_MAX || (n.dead && depth > 0)) {
-		note("its waiters are drawn elsewhere");
+		note("its waiters are shown separately");
 		return;
 	}
 	seen.add(n);
 	for (const q of n.queues.values()) {
 		if (tree.rows.length >= ROWS_MAX) {
-			note("and the waiters for more locks");
+			note("and the waiters of other locks");
 			return;
 		}
-		note(q.path === undefined ? "is the command of" : `${q.queued ? "is ahead for" : "holds"} ${q.path}`);
+		note(q.path === undefined ? "is the command of" : `${q.queued ? "is ahead in the queue of" : "holds"} ${q.path}`);
 		let more = q.more;
 		[...q.waiters].forEach((w, i) => {
 			if (tree.rows.length > ROWS_MAX || (i >= QUEUE_DRAWN && w.queues.size === 0)) {
@@ -146,7 +146,7 @@ function addRows(tree, n, depth, seen) {
 		});
 		if (more > 0) {
 			note(`and ${number(more)} more`);
-			tree.sentences.push(`${number(more)} more wait for ${q.path ?? who(n.p)}.`);
+			tree.sentences.push(`${plural(more, "more session waits", "more sessions wait")} for ${q.path ?? who(n.p)}.`);
 		}
 	}
 }
@@ -176,38 +176,38 @@ function drawTree({rows, arrows, sentences, dead}) {
 		const x = left(rows[to]) + 8, tip = tops[to] + BOX + 1;
 		parts.push(arrow(`M${left(rows[from])} ${tops[from] + BOX / 2}H${x}V${tip + 6}`, x, tip, "up", ""));
 	}
-	return figure("tree", make("figcaption", dead ? "Waiting behind a deadlock" : "Waiting"), y, parts, sentences);
+	return figure("tree", make("figcaption", dead ? "Blocked by a deadlock" : "Waiting sessions"), y, parts, sentences);
 }
 
 function describePossible({length, links}) {
 	const paths = links.map(pathOf).filter(Boolean), more = length - paths.length;
 	return make("li", plain(`${who(links[0])} both holds and waits for `
-		+ `${new Intl.ListFormat("en").format(more > 0 ? [...paths, `${number(more)} more`] : paths)}.`
-		+ (length === 1 ? " Its second shared request is queued behind a writer, which waits for its hold." : "")));
+		+ `${listOf(more > 0 ? [...paths, `${number(more)} more`] : paths)}.`
+		+ (length === 1 ? " Its second shared request is queued behind a writer, which waits for the first one to be released." : "")));
 }
 
 function waitsVerdict({circles, circle_count: count}) {
 	if (count === 0)
 		return "";
 	if (count > 1 || circles.length === 0 || circles[0].length > 6)
-		return `${plural(count, "deadlock", "deadlocks")}: the programs in a cycle wait for each other until one gives up.`;
+		return `${plural(count, "deadlock", "deadlocks")}: the programs in each cycle wait for each other until one of them stops waiting.`;
 	/* A program is named by its outermost session: that is the one that another waits for. */
 	const links = circles[0].links, programs = links.filter((p, i) => links.at(i - 1).path !== undefined);
-	const names = programs.map(nameOf), list = new Intl.ListFormat("en");
-	return plain(`${list.format(new Set(names).size === names.length ? names : programs.map(who))} wait for each other, at `
-		+ `${list.format(new Set(links.map(pathOf).filter(Boolean)))}. None gets its lock until one gives up.`);
+	const names = programs.map(nameOf);
+	return plain(`${listOf(new Set(names).size === names.length ? names : programs.map(who))} are waiting for each other's locks: `
+		+ `${listOf(new Set(links.map(pathOf).filter(Boolean)))}. They stay blocked until one of them stops waiting.`);
 }
 
 /* Returns sentences about all that the pictures leave out. */
 function waitsLeftOut(b, trees) {
 	const awaited = b.locks.filter((l) => l.waiter_count > 0), parts = [];
 	if (b.circle_count > b.circles.length)
-		parts.push(`${b.circles.length} of ${number(b.circle_count)} deadlocks are drawn.`);
+		parts.push(`${b.circles.length} of ${number(b.circle_count)} deadlocks are shown.`);
 	if (trees.length > TREES_MAX || b.awaited_count > awaited.length
 		|| awaited.some((l) => l.holder_count > l.holders.length || l.waiter_count > l.waiters.length))
-		parts.push(`Only a part of the waits for ${b.searched_all ? "" : "at least "}${plural(b.awaited_count, "lock", "locks")} is drawn.`);
+		parts.push(`Only some of the waits for ${b.searched_all ? "" : "at least "}${plural(b.awaited_count, "lock", "locks")} are shown.`);
 	if (!b.searched_all)
-		parts.push("Too many clients wait to search them all: a deadlock may be missing.");
+		parts.push("There are too many waiters to check them all, so a deadlock may be missing.");
 	return parts.length > 0 ? `${parts.join(" ")} See “chubby deadlocks” and “chubby locks --graph”.` : "";
 }
 
@@ -222,8 +222,8 @@ function showWaits({board, now}) {
 		|| (trees.length === 0 && board.circle_count <= board.circles.length && board.searched_all);
 	at("possible").hidden = location.search !== "" || board.possible.length === 0;
 	show("possible-list", board.possible, (possible) => possible.map(describePossible));
-	at("deadlocks").firstChild.textContent = `${plural(board.circle_count, "deadlock", "deadlocks")} among the clients`;
-	show("knot-verdict", waitsVerdict(board) || "Too many clients wait to search them all for deadlocks.", (text) => [text]);
+	at("deadlocks").firstChild.textContent = `${plural(board.circle_count, "deadlock", "deadlocks")} detected`;
+	show("knot-verdict", waitsVerdict(board) || "There are too many waiters to check them all for deadlocks.", (text) => [text]);
 	at("knot-verdict").className = board.circle_count > 0 ? "bad-text" : "";
 	at("knot-part").textContent = waitsLeftOut(board, trees);
 	show("circles", board.circles, (circles) => circles.map(drawCircle));

@@ -45,9 +45,9 @@ def names_stay_text():
         text = html.unescape(re.sub(r"<[^>]*>", "", page))
         assert web_scene.EVIL in text and web_scene.EVIL_SCRIPT in text, text
         assert "\u202e" not in page and "/\\u202egnp.exe" in text, text
-        assert "The cell works. 1 more may fail." in text, text
-        assert ("nightly-billing and report --all wait for each other, at /ls/local/ledger and "
-                "/ls/local/accounts.") in text, text
+        assert "The cell is available and can tolerate 1 replica failure." in text, text
+        assert ("nightly-billing and report --all are waiting for each other's locks: "
+                "/ls/local/ledger and /ls/local/accounts.") in text, text
         assert f"chubby session end {clients[0].id}" in text, text
         shoot(c, 1, "light", WIDE)
         shoot(c, 1, "phone-dark", PHONE, "--force-dark-mode")
@@ -95,15 +95,15 @@ def deadlocks_are_drawn() -> None:
                        lambda: wanted.items() <= (seen(c, 1)["board"] or {}).items())
         page = browse(c, 1, "--dump-dom")
         circles, trees = words_of(page, "circle"), "\n".join(words_of(page, "tree"))
-        assert "<img" not in page and "3 deadlocks among the clients" in page, page
+        assert "<img" not in page and "3 deadlocks detected" in page, page
         assert sorted(re.match(r"Deadlock of (\d) sessions, for \d+ s", text).group(1)
                       for text in circles) == ["2", "3", "5"], circles
         assert any("waits for its command" in text for text in circles), circles
         assert any(web_scene.EVIL in text for text in circles), circles
-        assert "37 more wait for /ls/local/queue" in trees, trees
+        assert "37 more sessions wait for /ls/local/queue" in trees, trees
         assert "in the queue behind writer" in trees, trees
         assert not re.search(r"(prober|threads) \([^)]*\) waits", trees), trees
-        assert "Only a part of the waits for 13 locks is drawn" in page, page
+        assert "Only some of the waits for 13 locks are shown" in page, page
         shoot(c, 1, "circles-light", WIDE)
         shoot(c, 1, "circles-phone-dark", PHONE, "--force-dark-mode")
 
@@ -150,15 +150,16 @@ def a_busy_cell_is_usable():
                     client.renew()
                 return any(words in text for text in page.texts(selector))
             cells.wait_for(f"{words} in {selector}", shown)
-        wait_text("#knot-verdict", "order 4711 and restock wait for each other, at /ls/local/stock")
+        wait_text("#knot-verdict",
+                  "order 4711 and restock are waiting for each other's locks: /ls/local/stock")
         wait_text("#circles svg text", "order 4711")
         (end_deadlock,) = page.texts("#circles code")
         page.resize(1100, 2400)
         page.go("locks")
-        for selector, words in (("td", "2 of 2 slots taken"),
+        for selector, words in (("td", "2 of 2 slots held"),
                                 ("td", "4 of 4 shards held, 1 worker"),
                                 ("td[data-label=standbys]", ":5432"),
-                                ("td[data-label='awaited by']", "sleep")):
+                                ("td[data-label=waiters]", "sleep")):
             wait_text(f"#lock-rows {selector}", words)
         assert page.texts("#lock-rows code") == [
             "/ls/local/db", "/ls/local/downloads", odd, "/ls/local/orders",
@@ -390,6 +391,6 @@ def truth_in_trouble():
         s = cells.wait_for("the lost majority", lambda: next(
             (s for s in [seen(c, last)] if s["master"] == 0), None))
         assert metrics(c, last)["chubby_is_master"] == 0
-        assert "nobody else is yet" in s["events"][0]["text"], s["events"]
+        assert "no new master is known" in s["events"][0]["text"], s["events"]
         shoot(c, last, "lost-majority", PHONE)
         c.allow_restarts()

@@ -118,7 +118,7 @@ def views_have_urls() -> None:
             assert report.lock("search/index") and evil.lock("search/crawl")
             assert not report.lock("billing/ledger")
             look_at_views(page, "healthy", [billing, report, evil], {
-                "": ("#verdict", "1 more may fail"),
+                "": ("#verdict", "can tolerate 1 replica failure"),
                 "locks": ("#lock-rows tr", "invoice run 42"),
                 "lock?path=/ls/local/billing/ledger": ("#holds tr", "invoice run 41"),
                 "sessions": ("#session-rows tr", web_scene.EVIL),
@@ -138,7 +138,7 @@ def views_have_urls() -> None:
             assert billing.lock("billing/asia") and billing.lock("billing/africa")
             assert not billing.lock("search/index")
             c.kill(*({1, 2, 3} - {own}))
-            page.wait_text("#verdict.bad", "No master is known")
+            page.wait_text("#verdict.bad", "does not know of a master")
             look_at_views(page, "failing", [], {
                 "": ("#circles figure", "Deadlock of 2"),
                 "locks": ("#lock-rows tr", "/ls/local/billing/asia"),
@@ -176,7 +176,7 @@ def overdue_renewals_are_shown() -> None:
             before = page.texts("#holders .bad-text")
             cells.wait_for("a later time", lambda: page.texts("#holders .bad-text") != before)
             assert page.value("row.isConnected")
-            for url, selector in (("locks", "#lock-rows [data-label='held by']"),
+            for url, selector in (("locks", "#lock-rows [data-label=holders]"),
                                   ("sessions", "#session-rows td"),
                                   (f"session?id={waiter.id}", "#session-overdue")):
                 page.go(url)
@@ -276,7 +276,7 @@ def restore_wait_has_a_banner() -> None:
         c.chubby("backup", c.path("backup"))
         c.restore(c.path("backup"), "6h")
         with Browser(c, 1) as page:
-            page.wait_text("#verdict.bad", "was restored, and grants no locks")
+            page.wait_text("#verdict.bad", "from a backup, and does not grant locks")
 
 
 @case
