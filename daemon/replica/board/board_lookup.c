@@ -243,7 +243,7 @@ static const char *show_lock(struct listing *l, struct bytes full_path, uint64_t
 	if (trouble != NULL)
 		return trouble;
 	if (first > CELL_WAITERS_MAX)
-		return "the parameter \"after\" is beyond the longest possible queue";
+		return "the argument \"after\" is beyond the longest possible queue";
 	CHECK(json_add(l->text, "{\"slots\":"));
 	slot_rows = board_add_slots(l->text, l->from, n, (uint32_t)first);
 	CHECK(json_add(l->text, ",\"workers\":"));
@@ -413,7 +413,7 @@ static const char *answer(struct listing *l, const struct web_question *q)
 		return NULL;
 	}
 	if (!read_number(q->after, &after))
-		return "the parameter \"after\" must be a number";
+		return "the argument \"after\" must be a number";
 	if (q->kind == WEB_LOCK)
 		return show_lock(l, q->subject, after);
 	if (q->kind == WEB_SESSIONS) {
@@ -422,7 +422,7 @@ static const char *answer(struct listing *l, const struct web_question *q)
 		return NULL;
 	}
 	if (!read_number(q->subject, &id))
-		return "the parameter \"id\" must be a session ID";
+		return "the argument \"id\" must be a session ID";
 	show_session(l, (struct session_id){id}, after);
 	return NULL;
 }

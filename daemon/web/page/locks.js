@@ -1,24 +1,20 @@
 /* The views /locks and /lock. */
 "use strict";
 
-const lockLink = (path) => linkTo("lock", {path: full(path)}, make("bdi", full(path)));
+const lockLink = (path) => linkTo("lock", {path: full(path)}, make("bdi", full(path), {class: "path"}));
 const heldLinks = (p) => p.holds.flatMap((path, i) => [i > 0 ? ", " : "", lockLink(path)]);
-const overdueMark = (p) => p.overdue_ms > 0 ? [make("div", `renewal overdue by ${span(p.overdue_ms)}`, {class: "bad-text"})] : [];
-const overdueNote = (p) => `Renewal overdue by ${span(p.overdue_ms)}. Unless it is renewed, the session expires in ${span(p.expires_in_ms)}.`;
+const overdueOf = (p) => `Renewal overdue by ${span(p.overdue_ms)}`;
+const expiryOf = (p) => `Unless it is renewed, the session expires in ${span(p.expires_in_ms)}`;
+const overdueMark = (p) => p.overdue_ms > 0 ? [make("div", overdueOf(p), {class: "bad-text"})] : [];
+const heldMark = (p, mood) => p.holds?.length > 0 ? [make("div", "Holds ", {class: `faint ${mood}`}, ...heldLinks(p))] : [];
 
 /* Only holders show the remaining time of a claim, since the time to live of a waiting claim has
  * not started yet. */
 function party(p, now, waits, note = "") {
-	const item = make("li", null, {}, linkTo("session", {id: p.session}, make("bdi", nameOf(p))), " ",
-		make("span", null, {class: "faint"}, make("bdi", whereOf(p)), `, for ${span(now - p.since)}${note}`));
-	if (p.claim)
-		item.append(make("span", waits ? ", claim" : `, claim with ${span(p.claim_left_ms)} left`, {class: "faint"}));
-	if (p.probe)
-		item.append(make("span", ", also accepts another lock", {class: "faint"}));
-	if (p.holds && p.holds.length > 0 && !p.standby)
-		item.append(make("span", ", holds ", {class: "warn-text"}, ...heldLinks(p)));
-	item.append(...overdueMark(p));
-	return item;
+	const claim = !p.claim ? "" : waits ? ", claim" : `, claim with ${span(p.claim_left_ms)} left`;
+	return make("li", null, {}, linkTo("session", {id: p.session}, make("bdi", nameOf(p))), " ",
+		make("span", `for ${span(now - p.since)}${note}${claim}${p.probe ? ", also accepts another lock" : ""}`, {class: "faint"}),
+		make("div", null, {class: "faint"}, make("bdi", whereOf(p))), ...overdueMark(p), ...(p.standby ? [] : heldMark(p, "warn-text")));
 }
 
 function parties(label, items, count, rest = "") {
@@ -47,7 +43,7 @@ function stateOf(l) {
 }
 
 function lockRow(l, now) {
-	return pathRow(l.full_path, make("div", stateOf(l), {class: l.delayed ? "warn-text" : "faint"}), urlOf("lock", {path: l.full_path}),
+	return pathRow(l.full_path, make("div", stateOf(l), {class: l.delayed ? "faint warn-text" : "faint"}), urlOf("lock", {path: l.full_path}),
 		parties("holders", l.holders.map((p) => party(p, now, false)), l.holder_count),
 		parties("waiters", l.waiters.map((p) => party(p, now, true)), l.waiter_count));
 }
@@ -57,7 +53,7 @@ function recipeRow(r, now) {
 	const calm = (list, waits, note) => list.slice(0, 3).map((p) => party({...p, holds: []}, now, waits, note));
 	if (r.kind === "election")
 		return pathRow(r.full_path, make("div", l.delayed ? `election, in ${delayOf(l)}` : `election, token ${l.token}`,
-			{class: l.delayed ? "warn-text" : "faint"}), urlOf("lock", {path: r.full_path}),
+			{class: l.delayed ? "faint warn-text" : "faint"}), urlOf("lock", {path: r.full_path}),
 			parties("leader", calm(l.holders, false, ", leader"), l.holder_count), parties("standbys", calm(l.waiters, true, ", standby"), l.waiter_count));
 	const shards = r.kind === "shards", word = shards ? "shard" : "slot";
 	const about = [shards ? `${number(r.taken)} of ${number(r.size)} shards held, ${plural(r.user_count, "worker", "workers")}`
@@ -106,38 +102,39 @@ function showQueues({board, cell}) {
 /* ---- one lock ------------------------------------------------------------------------------ */
 
 const ENDS = {released: "released", session_closed: "released", session_expired: "its session expired",
-	session_ended: "an operator ended its session", revoked: "revoked", node_deleted: "the node was deleted",
+	session_ended: "an operator ended its session", revoked: "an operator revoked it", node_deleted: "the node was deleted",
 	restored: "the cell was restored from a backup", timed_out: "its claim expired", died: "its process died"};
 
 function whoCell(p) {
-	return make("td", null, {}, linkTo("session", {id: p.session}, make("bdi", nameOf(p))), " ",
-		make("bdi", whereOf(p), {class: "faint"}),
-		...(p.path ? [", ", linkTo("lock", {path: full(p.path)}, p.path.split("/").pop())] : []));
+	return make("td", null, {class: "who"}, linkTo("session", {id: p.session}, make("bdi", nameOf(p))),
+		...(p.path ? [", ", linkTo("lock", {path: full(p.path)}, p.path.split("/").pop())] : []),
+		make("div", null, {class: "faint"}, make("bdi", whereOf(p))));
 }
 
-const sinceCell = (p, now) => labelled(p.until ? "acquired" : "since", `${clock(p.since)}, for ${span((p.until ?? now) - p.since)}`);
+const sinceCell = (p, now) => make("td", `${clock(p.since)} `, {class: "since", "data-label": p.until ? "acquired" : "since"},
+	make("span", `for ${span((p.until ?? now) - p.since)}`, {class: "faint"}));
 
 /* Only the master reports `expires_in_ms`. Other replicas cannot tell whether a holder is healthy. */
 function holderState(p, now) {
 	if (p.claim)
 		return make("div", `Claim until about ${clock(now + p.claim_left_ms)}, ${span(p.claim_left_ms)} left`, {class: "good-text"});
 	if (p.overdue_ms > 0)
-		return make("div", null, {}, make("div", overdueNote(p), {class: "bad-text"}), make("div",
-			`It would then stop blocking the lock in ${span(p.expires_in_ms + p.lock_delay_ms)}.`, {class: "faint"}));
+		return make("div", null, {}, ...overdueMark(p), make("div",
+			`${expiryOf(p)}, and stops blocking the lock in ${span(p.expires_in_ms + p.lock_delay_ms)}.`, {class: "faint"}));
 	return p.expires_in_ms === undefined ? make("div", "Holding") : make("div", "Holding", {class: "good-text"});
 }
 
 function holderRow(p, now) {
 	return make("tr", null, {}, whoCell(p), sinceCell(p, now), labelled("token", p.token), labelled("principal", p.principal ?? ""),
-		make("td", null, {}, holderState(p, now),
-			...(p.awaited_path ? [make("div", "Waiting for ", {class: "warn-text"}, lockLink(p.awaited_path))] : [])));
+		make("td", null, {class: "state"}, holderState(p, now),
+			...(p.awaited_path ? [make("div", "Waiting for ", {class: "faint warn-text"}, lockLink(p.awaited_path))] : [])));
 }
 
 function waiterRow(p, now) {
 	return make("tr", null, {}, labelled("position", number(p.position)), whoCell(p), sinceCell(p, now),
 		labelled("requested", `${p.mode}${p.claim ? ", as a claim" : ""}${p.probe ? ", or another lock" : p.standby ? ", as a standby" : ""}`),
-		make("td", null, {}, p.overdue_ms > 0 ? make("div", overdueNote(p), {class: "bad-text"}) : make("div", "Waiting"),
-			...(p.holds.length > 0 ? [make("div", "Holds ", {}, ...heldLinks(p))] : [])));
+		make("td", null, {class: "state"}, ...overdueMark(p),
+			p.overdue_ms > 0 ? make("div", `${expiryOf(p)}.`, {class: "faint"}) : make("div", "Waiting"), ...heldMark(p, "")));
 }
 
 function slotsNote(s) {
@@ -157,7 +154,7 @@ const DELAYING_ENDS = ["session_expired", "session_ended", "revoked", "restored"
 function delayCause(slotPath) {
 	const h = thisLock.holds.find((hold) => hold.path === slotPath && DELAYING_ENDS.includes(hold.end));
 	return !h ? "A lock-delay begins when a holder fails or its lock is revoked. It keeps the lock unavailable until it ends."
-		: `Cause of the lock-delay: the hold of ${who(h)} ended at ${clock(h.until)} (${endOf(h)}).`;
+		: `The lock-delay began when ${who(h)} lost the lock at ${clock(h.until)}: ${endOf(h)}.`;
 }
 
 /* Shows what `chubby who` adds to the holders and waiters. */

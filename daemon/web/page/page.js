@@ -16,8 +16,8 @@ function plain(text) {
 		(c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-/* Matches a time, a token or session ID, or a number with its unit. */
-const VALUE = /\b(\d{4}-\d\d-\d\d(?: \d\d:\d\d:\d\d)?|\d{8,20}|\d[\d,.]{0,12} (?:ms|s|min|h|days|[KMG]iB))\b/;
+/* Matches a time, a token, a session or process ID, or a number with its unit. */
+const VALUE = /\b(\d{4}-\d\d-\d\d(?: \d\d:\d\d:\d\d)?|\d{8,20}|pid \d{1,10}|\d[\d,.]{0,12} (?:ms|s|min|h|days|[KMG]iB))\b/;
 
 /* Returns the pieces of a text. Each value gets its own element, so that it stays on one line. */
 function pieces(text) {
@@ -64,7 +64,7 @@ function span(ms) {
 const clock = (ms) => new Date(ms).toLocaleString("sv");
 
 const nameOf = (p) => p.owner || p.command || p.host || "unknown client";
-const whereOf = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.owner ? p.command : ""].filter(Boolean).join(" ");
+const whereOf = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.owner ? p.command : ""].filter(Boolean).join(", ");
 const pathOf = (p) => p.path === undefined ? undefined : p.full_path ?? "a deleted lock";
 
 /* Returns a text as one word of a shell. Invisible characters are written as their bytes. */

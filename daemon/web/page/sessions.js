@@ -1,7 +1,7 @@
 /* The views /sessions and /session. */
 "use strict";
 
-const client = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.command].filter(Boolean).join(" ") || "unknown client";
+const client = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.command].filter(Boolean).join(", ") || "unknown client";
 
 function sessionRow(p) {
 	return make("tr", null, {}, make("td", null, {class: "id"}, linkTo("session", {id: p.session}, String(p.session))),
@@ -21,7 +21,7 @@ function drawSession(page) {
 		["Started", clock(p.since)], p.claim ? ["Kind", "claim"] : ["Lease", span(p.lease_ms)],
 		["Locks held", number(p.held_count)], ["Waiting for", plural(p.awaited_count, "lock", "locks")]]);
 	showLockPage("session-locks", page.rows);
-	say("session-overdue", p?.overdue_ms > 0 ? overdueNote(p) : "");
+	say("session-overdue", p?.overdue_ms > 0 ? `${overdueOf(p)}. ${expiryOf(p)}.` : "");
 	return p ? pageNote(page, "This session is not holding or waiting for any locks.") : "This session has ended, or never existed.";
 }
 

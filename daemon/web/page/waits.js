@@ -223,7 +223,7 @@ function showWaits({board, now}) {
 	at("possible").hidden = location.search !== "" || board.possible.length === 0;
 	show("possible-list", board.possible, (possible) => possible.map(describePossible));
 	at("deadlocks").firstChild.textContent = `${plural(board.circle_count, "deadlock", "deadlocks")} detected`;
-	show("knot-verdict", waitsVerdict(board) || "There are too many waiters to check them all for deadlocks.", (text) => [text]);
+	show("knot-verdict", waitsVerdict(board) || "There are too many waiters to check them all for deadlocks.", pieces);
 	at("knot-verdict").className = board.circle_count > 0 ? "bad-text" : "";
 	at("knot-part").textContent = waitsLeftOut(board, trees);
 	show("circles", board.circles, (circles) => circles.map(drawCircle));

@@ -164,7 +164,7 @@ def a_busy_cell_is_usable():
         assert page.texts("#lock-rows code") == [
             "/ls/local/db", "/ls/local/downloads", odd, "/ls/local/orders",
             *(f"/ls/local/row-{i:04}" for i in range(21))]
-        assert not page.texts("#lock-rows div.warn-text") and not page.texts("#trees figure")
+        assert not page.texts("#lock-rows td > .warn-text") and not page.texts("#trees figure")
         page.shoot("busy")
         page.resize(390, 1500)
         page.shoot("busy-phone")

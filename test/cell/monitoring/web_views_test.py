@@ -83,17 +83,33 @@ def lists_are_searched_and_paged() -> None:
                 assert refusal.code == 400 and json.load(refusal)["error"], (view, arguments)
 
 
+# Returns the tokens, times and durations that are spread over more than one line.
+BROKEN_VALUES = r"""(() => {
+    const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT), broken = [];
+    while (texts.nextNode())
+        for (const m of texts.currentNode.data.matchAll(/\d{12,}|[-\d]{10} [:\d]{8}|\d+ s\b/g)) {
+            const range = new Range();
+            range.setStart(texts.currentNode, m.index);
+            range.setEnd(texts.currentNode, m.index + m[0].length);
+            if (new Set([...range.getClientRects()].map((r) => r.top)).size > 1)
+                broken.push(m[0]);
+        }
+    return broken;
+})()"""
+
+
 def look_at_views(page: Browser, name: str, clients: list[web_scene.Client],
                   views: dict[str, tuple[str, str]]) -> None:
-    """Opens each URL, and waits for its words. No view may be wider than a phone."""
+    """Opens each URL, and waits for its words. Every view must fit, without breaking a value."""
     for url, (selector, words) in views.items():
         for client in clients:
             client.renew()
         page.go(url)
         page.wait_text(selector, words)
-        for size, width in (("desktop", 1100), ("phone", 390)):
+        for size, width in (("wide", 1920), ("desktop", 1280), ("phone", 375)):
             page.resize(width, 700)
             assert page.fits(), (url, size)
+            assert not (broken := page.value(BROKEN_VALUES)), (url, size, broken)
             page.shoot(f"{name}-{url.split('?')[0] or 'overview'}-{size}")
         assert not page.texts("img"), url
 
@@ -108,7 +124,8 @@ def views_have_urls() -> None:
         for team, nodes in (("billing", "5"), ("search", "1000")):
             c.chubby("mkdir", f"/ls/local/{team}")
             c.chubby("quota", f"/ls/local/{team}", "--size", "64M", "--nodes", nodes)
-        c.chubby("lock", "--owner", "invoice run 41", "/ls/local/billing/ledger", "--", "true")
+        c.chubby("lock", "--owner", "invoice run 41" + " of a customer with a long name" * 3,
+                 "/ls/local/billing/ledger", "--", "true")
         with Browser(c, own) as page:
             master = raw.Raw(raw.master_of(c.servers))
             billing = web_scene.Client(master, "app1", "billing", 4711, owner="invoice run 42")
@@ -133,7 +150,7 @@ def views_have_urls() -> None:
             page.follow("#lock-rows a.path")
             page.wait_text("#holders tr", "invoice run 42")
             page.follow("#waiters a")
-            page.wait_text("#session-facts dd", "app2 pid 815 report --all")
+            page.wait_text("#session-facts dd", "app2, pid 815, report --all")
 
             assert billing.lock("billing/asia") and billing.lock("billing/africa")
             assert not billing.lock("search/index")
@@ -168,7 +185,7 @@ def overdue_renewals_are_shown() -> None:
             assert holder.lock("job") and not waiter.lock("job") and not holder.lock("healthy")
             page.go("lock?path=/ls/local/job")
             page.wait_text("#holders .bad-text", "Renewal overdue by")
-            page.wait_text("#waiters .bad-text", "the session expires in")
+            page.wait_text("#waiters td", "the session expires in")
             page.wait_text("#holders td", "Waiting for /ls/local/healthy")
             assert not page.texts("#holders .good-text") and not page.texts("#master-only")[0]
             # The times change, but the row stays, and with it the reader's selection.
@@ -180,7 +197,7 @@ def overdue_renewals_are_shown() -> None:
                                   ("sessions", "#session-rows td"),
                                   (f"session?id={waiter.id}", "#session-overdue")):
                 page.go(url)
-                page.wait_text(selector, "enewal overdue by")
+                page.wait_text(selector, "Renewal overdue by")
             page.go(f"http://127.0.0.1:{c.base + 200 + own % 3 + 1}/lock?path=/ls/local/healthy")
             page.wait_text("#holders td", f"pid {healthy.pid}")
             page.wait_text("#master-only", f"The master is replica {own}")
@@ -202,7 +219,7 @@ def unheld_locks_are_explained() -> None:
             holder.send_signal(signal.SIGSTOP)
             c.chubby("session", "end", session)
             page.wait_text("#lock-note", note)
-            page.wait_text("#lock-facts", "the hold of anna")
+            page.wait_text("#lock-facts", "The lock-delay began when anna")
             page.wait_text("#lock-facts", "an operator ended its session")
             before = page.texts("#lock-note")
             cells.wait_for("the countdown", lambda old=before: page.texts("#lock-note") != old)
@@ -221,10 +238,44 @@ def unheld_locks_are_explained() -> None:
 def protected_contents_are_not_mentioned() -> None:
     """a plaintext port does not tell whether a node with a read ACL has contents"""
     with cells.Cell(1, tls=True) as c:
-        c.chubby("put", "/ls/local/file", "x")
-        assert look_up(c, "lock", path="/ls/local/file")["has_contents"]
-        c.chubby("acl", "set", "/ls/local/file", "--read", "administer")
-        assert "has_contents" not in look_up(c, "lock", path="/ls/local/file")
+        for path in ("/ls/local/public", "/ls/local/secret"):
+            c.chubby("put", path, "x")
+        c.chubby("acl", "set", "/ls/local/secret", "--read", "administer")
+        assert look_up(c, "lock", path="/ls/local/public")["has_contents"]
+        assert "has_contents" not in look_up(c, "lock", path="/ls/local/secret")
+
+
+@case
+def outcomes_are_worded() -> None:
+    """the history marks a lost hold as abnormal, but not a failed command"""
+    cases.needs("chromium")
+    lost = "lost: the holder could not renew its lease in time"
+    with cells.Cell(1, tls=False) as c, Browser(c, 1) as page:
+        page.wait_text("#verdict", "available")
+        for fields, text, is_abnormal in (
+                ({}, "released", False),
+                ({"exit_status": 0}, "released|the command succeeded", False),
+                ({"exit_status": 3}, "released|the command failed with status 3", False),
+                ({"lost": True, "signal": 9}, f"{lost}|the command was killed by signal 9", True)):
+            hold = {"end": "session_closed", "reason": "", "lost": False, "exit_status": None,
+                    "signal": None, **fields}
+            cell = f"endCell({json.dumps(hold)})"
+            assert page.value(f"[...{cell}.children].map((e) => e.textContent).join('|')") == text
+            assert page.value(f"{cell}.querySelector('.warn-text') !== null") == is_abnormal
+
+
+@case
+def recent_failover_is_mentioned() -> None:
+    """after a failover, the page says that an overdue renewal may not show yet"""
+    cases.needs("chromium")
+    with cells.Cell(3, tls=False) as c:
+        first = c.wait_master()
+        start(c, "lock", "--lease", "60s", "/ls/local/job")
+        cells.wait_for("the holder", lambda: look_up(c, "lock", path="/ls/local/job")["rows"])
+        with Browser(c, first % 3 + 1) as page:
+            c.chubby("handover", "to", str(first % 3 + 1))
+            page.go("lock?path=/ls/local/job")
+            page.wait_text("#lock-facts", "an overdue renewal may not show yet")
 
 
 # Measures in the browser, from the input to the frame that shows its result.
