@@ -189,7 +189,8 @@ const endOf = (h) => h.reason || ENDS[h.end] || h.end;
 /* A lost hold is abnormal even if it was released. A failed command is not. */
 function endCell(h) {
 	const isReleased = ENDS[h.end] === "released";
-	const command = h.signal ? `was killed by signal ${h.signal}` : h.exit_status === 0 ? "succeeded"
+	/* Many programs exit with 0 when they are told to stop. */
+	const command = h.signal ? `was killed by signal ${h.signal}` : h.exit_status === 0 ? (h.lost ? "exited with status 0" : "succeeded")
 		: h.exit_status ? `failed with status ${h.exit_status}` : "";
 	return make("td", null, {"data-label": "outcome"},
 		make("span", h.lost && isReleased ? "lost: the holder could not renew its lease in time" : endOf(h),

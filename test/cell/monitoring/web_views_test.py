@@ -249,19 +249,22 @@ def protected_contents_are_not_mentioned() -> None:
 def outcomes_are_worded() -> None:
     """the history marks a lost hold as abnormal, but not a failed command"""
     cases.needs("chromium")
-    lost = "lost: the holder could not renew its lease in time"
     with cells.Cell(1, tls=False) as c, Browser(c, 1) as page:
-        page.wait_text("#verdict", "available")
-        for fields, text, is_abnormal in (
-                ({}, "released", False),
-                ({"exit_status": 0}, "released|the command succeeded", False),
-                ({"exit_status": 3}, "released|the command failed with status 3", False),
-                ({"lost": True, "signal": 9}, f"{lost}|the command was killed by signal 9", True)):
-            hold = {"end": "session_closed", "reason": "", "lost": False, "exit_status": None,
-                    "signal": None, **fields}
-            cell = f"endCell({json.dumps(hold)})"
-            assert page.value(f"[...{cell}.children].map((e) => e.textContent).join('|')") == text
-            assert page.value(f"{cell}.querySelector('.warn-text') !== null") == is_abnormal
+        for script in ("true", "exit 3", "kill -9 $$"):
+            c.chubby("lock", "/ls/local/job", "--", "sh", "-c", script, check=False)
+        client = web_scene.Client(raw.Raw(raw.master_of(c.servers)), "app", "job", 1)
+        assert client.lock("job")
+        client.raw.good("EndSession", raw.pb.EndSessionRequest(
+            header=client.header(), report={"lost": True, "exit_status": 0}))
+        page.go("lock?path=/ls/local/job")
+        page.wait_text("#holds tr", "lost")
+        lost = "lost: the holder could not renew its lease in time"
+        assert page.texts("#holds td:last-child") == [
+            f"{lost}\nthe command exited with status 0",
+            "released\nthe command was killed by signal 9",
+            "released\nthe command failed with status 3", "released\nthe command succeeded"]
+        assert page.texts("#holds .warn-text") == [lost]
+        page.shoot("outcomes")
 
 
 @case
