@@ -33,8 +33,9 @@ struct census_waiter {
 	int64_t since_unix_ms;
 };
 
-/* Returns the number of waiters of a semaphore or a queue, and writes up to `limit` of them from the
- * position `first` on, in the order of the Contenders call. Returns 0 if that call cannot list them all. */
+/* Returns the number of waiters of a semaphore or a queue, and writes up to `limit` of them from
+ * the position `first` on, as the Contenders call lists them. Returns 0 if that call cannot list
+ * them all. */
 uint32_t master_line_waiters(struct master *m, const struct moment *at, struct bytes path,
 			     bool is_queue, uint32_t first, uint32_t limit,
 			     struct census_waiter *ret_waiters);

@@ -261,9 +261,10 @@ static bool host_header_is_local(const struct web *w, struct MHD_Connection *con
 
 static enum MHD_Result refuse_host_header(struct MHD_Connection *connection)
 {
-	return respond(
-		connection, MHD_HTTP_FORBIDDEN, "text/plain",
-		"This page is served only if the URL's host is localhost or an IP address.\nIf you use a proxy, configure it to send the header \"Host: localhost\". See docs/status-page.md\n");
+	return respond(connection, MHD_HTTP_FORBIDDEN, "text/plain",
+		       "This page is served only if the URL's host is localhost or an IP address.\n"
+		       "If you use a proxy, configure it to send the header \"Host: localhost\". "
+		       "See docs/status-page.md\n");
 }
 
 static enum MHD_Result status(struct web *w, struct MHD_Connection *connection,
@@ -457,7 +458,8 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 	if (w->metrics_only)
 		return respond(
 			connection, MHD_HTTP_NOT_FOUND, "text/plain",
-			"this port serves only /readyz, /healthz, /livez, /master and /metrics, because this replica has the setting web-pages = metrics\n");
+			"this port serves only /readyz, /healthz, /livez, /master and /metrics, "
+			"because this replica has the setting web-pages = metrics\n");
 	if (w->local_page && !is_over_loopback(caller.fd))
 		return respond(
 			connection, MHD_HTTP_NOT_FOUND, "text/plain",
@@ -487,7 +489,8 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 	}
 	return respond(
 		connection, MHD_HTTP_NOT_FOUND, "text/plain",
-		"not found; this port serves /, /locks, /sessions, /space, /readyz, /healthz, /livez, /master, /metrics, /status.json and /history.json\n");
+		"not found; this port serves /, /locks, /sessions, /space, /readyz, /healthz, "
+		"/livez, /master, /metrics, /status.json and /history.json\n");
 }
 
 /* Called when the headers are complete, then for each part of a body, and at its end. A client that

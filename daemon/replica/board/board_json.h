@@ -21,7 +21,7 @@ bool board_add_party(struct buffer *b, const struct cell *cell, const struct mas
 /* Adds the fields of a holder of `n` to an open object: its lock-delay, and what it waits for. */
 bool board_add_hold(struct buffer *b, struct master *master, const struct node *n,
 		    const struct lock_holder *h);
-/* Adds the length and the remaining time of the node's lock-delay to an open object, if it has one. */
+/* Adds the length and the remaining time of a lock-delay, if any, to an open object. */
 bool board_add_delay(struct buffer *b, const struct master *master, const struct node *n);
 /* These two add a field to an object that has some. The full path begins with /ls/CELL. */
 bool board_add_owner(struct buffer *b, struct bytes owner);

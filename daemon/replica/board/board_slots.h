@@ -24,7 +24,7 @@ void board_find_semaphores(const struct board_source *from, struct bytes prefix,
 uint32_t board_add_slots(struct buffer *b, const struct board_source *from, const struct node *n,
 			 uint32_t first);
 /* Adds an object with a page of the workers that wait for a job of the queue `n`, or null if there
- * are none or this replica is not the master. `n` may be NULL. Returns the number of all of them. */
+ * are none or this replica is not the master. `n` may be NULL. Returns their total number. */
 uint32_t board_add_workers(struct buffer *b, const struct board_source *from, const struct node *n,
 			   uint32_t first);
 
