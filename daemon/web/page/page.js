@@ -17,7 +17,7 @@ function plain(text) {
 }
 
 /* Matches a time, a token, a session or process ID, or a number with its unit. */
-const VALUE = /\b(\d{4}-\d\d-\d\d(?: \d\d:\d\d:\d\d)?|\d{8,20}|pid \d{1,10}|\d[\d,.]{0,12} (?:ms|s|min|h|days|[KMG]iB))\b/;
+const VALUE = /\b(\d{4}-\d\d-\d\d(?: \d\d:\d\d:\d\d)?|\d{8,20}|pid \d{1,10}|(?:for )?\d[\d,.]{0,12} (?:ms|s|min|h|days|[KMG]iB))\b/;
 
 /* Returns the pieces of a text. Each value gets its own element, so that it stays on one line. */
 function pieces(text) {
@@ -170,7 +170,7 @@ function verdict(s) {
 }
 
 function figures(s) {
-	return [["Master", s.master === 0 ? "none" : `replica ${s.master}`], ["Fault tolerance", plural(s.tolerates, "failure", "failures")],
+	return [["Master", s.master === 0 ? "none" : `replica ${s.master}`], ["Tolerates", plural(s.tolerates, "failure", "failures")],
 		["Locks held", number(s.locks_held)], ["Waiters", number(s.lock_waiters)],
 		["Sessions", number(s.session_count)], ["Files", number(s.nodes - s.znodes)],
 		["Space used", byteSize(s.usage_bytes)], ["Capacity", s.capacity_bytes > 0 ? byteSize(s.capacity_bytes) : "no limit"],
