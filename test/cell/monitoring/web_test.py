@@ -32,7 +32,8 @@ def names_stay_text():
     cases.needs("chromium")
     with cells.Cell(3, tls=False) as c:
         clients = web_scene.set_up(raw.Raw(raw.master_of(c.servers)))
-        board(c, 1, 5)
+        # The search ignores waits that have only just begun.
+        cells.wait_for("the deadlock", lambda: board(c, 1, 5)["board"]["circle_count"] == 1)
         cells.wait_for("the page to count all replicas", lambda: seen(c, 1)["tolerates"] == 1)
         page = browse(c, 1, "--dump-dom")
         title = re.search(r"<title>(.*?)</title>", page).group(1)
