@@ -168,7 +168,7 @@ function showLockFacts() {
 	const facts = [lock?.delayed && delayCause(), slots?.delayed_path && delayCause(slots.delayed_path),
 		latest.restore_wait_ms > 0 && `The restored cell does not grant locks for another ${span(latest.restore_wait_ms)}.`,
 		mayBeOverdue && `The master changed ${span(age)} ago, so an overdue renewal may not show yet.`,
-		isFree && hasContents && "The node has contents, which an application may treat as a lock of its own. “chubby cat” prints them."];
+		isFree && hasContents && "The node has contents, which a library such as ShedLock may use as its own lock. “chubby cat” shows them."];
 	show("lock-facts", [facts.filter(Boolean), isFree && hasChildren], ([texts, isParent]) => [...texts.map((text) => make("p", text)),
 		...(isParent ? [make("p", "This node has children. ", {}, linkTo("locks", {search: `${argument("path")}/`}, "Show the locks below it"))] : [])]);
 }
