@@ -181,12 +181,21 @@ int64_t sim_app_pause(struct world *w, struct sim_app *a)
 
 /* ---- acting --------------------------------------------------------------------------------- */
 
+/* Returns one of several reports. It draws no random number, since the cell never acts on it. */
+static struct hold_report report_of(uint64_t n)
+{
+	return (struct hold_report){.lost = n % 2 == 0,
+				    .has_exit_status = n % 3 == 0,
+				    .exit_status = n % 3 == 0 ? n % 7 : 0};
+}
+
 static void close_session(struct world *w, struct sim_app *a)
 {
 	int64_t now_ns = sim_app_now(w, a);
 
 	sim_trace(w, "a%u closes its session", a->index);
 	a->closing = true;
+	session_set_report(a->session, report_of(session_identity(a->session).n));
 	session_close(a->session, now_ns, now_ns + sim_stretched(w, NS_PER_S));
 	sim_app_carry_out(w, a);
 }
@@ -252,6 +261,8 @@ static void call(struct world *w, struct sim_app *a)
 		  op->verb == VERB_MULTI ? op->request.multi.count : 1);
 	op->floor = w->apps->floor;
 	op->asked_ns = w->now_ns;
+	if (op->request.kind == MESSAGE_RELEASE || op->request.kind == MESSAGE_CLOSE)
+		op->request.report = report_of((uint64_t)w->now_ns / NS_PER_MS);
 	r.request = &op->request;
 	r.handle_number = op->verb == VERB_MULTI ? 0 : a->handles[op->node].number.n;
 	if (rng_chance(&w->client_rng, patience_ppm(w, op)))

@@ -1,7 +1,7 @@
 /*
- * The rule for the history of locks: it has each hold that an entry ends, once, with its true end,
- * and no other hold. It keeps the latest failure and the latest normal hold of each lock until they
- * are too old. No hold begins on a node that the same entry deletes.
+ * The rule for the history of locks: it has each hold that an entry ends, once, with its true end
+ * and its holder's report, and no other hold. It keeps the latest failure and the latest normal
+ * hold of each lock until they are too old. No hold begins on a node that the same entry deletes.
  */
 #include "checks/checker_model.h"
 
@@ -88,6 +88,9 @@ static void holds_check(struct world *w, const struct model *m, const struct cel
 		if (k == noted)
 			sim_fail(w, "the history does not tell how the hold of session %llu ended",
 				 (unsigned long long)f->session.n);
+		else if (e->kind != ENTRY_CONTINUE && holds[k].report != e->report)
+			sim_fail(w, "the history does not have the report of session %llu",
+				 (unsigned long long)f->session.n);
 	}
 }
 
@@ -137,6 +140,8 @@ void model_past_check(struct world *w, struct model *m, const struct cell *c, co
 	/* A multi that is undone must leave nothing in the history. */
 	bool concerns = e->kind == ENTRY_MULTI;
 
+	if (e->report != 0 && cell_meta(c)->format < CELL_FORMAT_REPORTS)
+		sim_fail(w, "an entry has a report, which earlier releases cannot read");
 	for (uint32_t i = 0; i < o->effect_count; i++)
 		concerns = concerns || o->effects[i].kind == EFFECT_HOLD_ENDED;
 	for (uint8_t i = 0;
