@@ -125,10 +125,10 @@ void overlap_say_after(const struct overlap *o, bool has_warned)
 		return;
 	}
 	if (o->has_sessions)
-		line_say(
-			"warning: a holder that was not notified may keep running until %s. This covers "
-			"its lease, and %g s to stop; a paused or slow holder can take longer",
-			end, (double)stopping_ms(o) / 1000);
+		line_say("warning: a holder that was not notified may keep running until %s. "
+			 "This covers its lease, and %g s to stop; a paused or slow holder can "
+			 "take longer",
+			 end, (double)stopping_ms(o) / 1000);
 	else
 		line_say("warning: the holder of the claim may keep running until %s", end);
 	say_protection(o);

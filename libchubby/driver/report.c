@@ -7,6 +7,8 @@
  */
 #include "driver/call.h"
 
+#include "base/clock.h"
+
 void handle_note_lease(const struct chubby_handle *handle, bool is_valid)
 {
 	/* chubby_is_held() promises only that the visible state of its handle is unchanged. */
@@ -28,7 +30,8 @@ void chubby_mark_lost(struct chubby_handle *handle)
 static bool is_lost(const struct chubby_handle *h)
 {
 	return atomic_load(&h->held) && !atomic_load(&h->taken_away) &&
-	       (atomic_load(&h->lapse) != LAPSE_NONE || !chubby_session_is_safe(h->cell));
+	       (atomic_load(&h->lapse) != LAPSE_NONE ||
+		atomic_load(&h->cell->safe_until_ns) <= clock_now_ns());
 }
 
 struct hold_report handle_report(struct chubby_handle *h)

@@ -201,7 +201,7 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 	if ((e->kind == ENTRY_RELEASE || e->kind == ENTRY_CANCEL) && !release_has_room(m, in, e))
 		return NULL;
 	e->guard_grant = in->guard;
-	/* A replica of an earlier release would skip an entry with a field that it does not know. */
+	/* A replica of an earlier release would skip an entry with an unknown field. */
 	if (cell_meta(m->cell)->format >= CELL_FORMAT_REPORTS)
 		e->report = hold_report_pack(in->r->report);
 	if (session != NULL && cell_meta(m->cell)->format >= CELL_FORMAT_ORDER)

@@ -63,12 +63,6 @@ struct merge {
 	uint64_t next[BOARD_PARTS_MAX + 1];
 };
 
-static bool may_reveal(enum board_reveal reveal, const struct node *n)
-{
-	return reveal == BOARD_REVEAL_ALL ||
-	       (reveal == BOARD_REVEAL_PUBLIC && n != NULL && node_acl(n)[ACL_READ].size == 0);
-}
-
 static struct bytes path_at(const struct merge *m, uint32_t i, char ret_text[BOARD_PART_PATH_BYTES])
 {
 	return i < m->parts.count ? board_part_path(&m->parts, i, ret_text) : m->path;
@@ -87,7 +81,7 @@ static struct past_hold hold_before(const struct merge *m, struct bytes path, ui
 	};
 	struct past_hold hold;
 
-	if (may_reveal(m->reveal, n) && cell_history_find(m->cell, &q, 1, &hold) == 1)
+	if (board_may_reveal(m->reveal, n) && cell_history_find(m->cell, &q, 1, &hold) == 1)
 		return hold;
 	return (struct past_hold){0};
 }
@@ -150,7 +144,7 @@ bool board_history(const struct cell *cell, struct bytes full_path, enum board_r
 	CHECK(n != NULL && n->lock != NULL && lock_is_in_use(n->lock)
 		      ? board_add_lock(b, cell, n, false)
 		      : json_add(b, "null"));
-	if (may_reveal(reveal, n))
+	if (board_may_reveal(reveal, n))
 		CHECK(add_holds(b, &(struct merge){.cell = cell,
 						   .reveal = reveal,
 						   .path = path,

@@ -184,7 +184,9 @@ function drawLock(page) {
 		lock && lockNote(lock)].filter(Boolean).join(" ") || "Free: this lock has no holders or waiters.";
 }
 
-const endOf = (h) => h.reason || ENDS[h.end] || h.end;
+/* A run of `chubby lock --once-per` closes its session, and only a skipped start releases. */
+const isSkipped = (h) => h.end === "released" && h.command.startsWith("chubby lock --once-per");
+const endOf = (h) => isSkipped(h) ? "skipped: the command was not run" : h.reason || ENDS[h.end] || h.end;
 
 /* A lost hold is abnormal even if it was released. A failed command is not. */
 function endCell(h) {
