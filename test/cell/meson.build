@@ -296,6 +296,7 @@ cell_tests = [
   ['releases',         'builds',  900, '', 'releases --release previous'],
   ['releases-252e475', 'builds nightly', 900, '', 'releases earlier --release 252e475'],
   ['holders',          'cell',    300, ''],
+  ['outcomes',         'cell',    300, ''],
   ['incidents',        'cell',    300, ''],
   ['starvation',       'cell',    240, ''],
   ['searches',         'cell',    300, 'bench_fill'],

@@ -149,6 +149,7 @@ unit_tests = {
     'cell_circles': [cell_dep],
     'cell_digest': [cell_dep],
     'cell_history': [cell_dep],
+    'cell_reports': [cell_dep],
     'cell_space': [cell_dep],
     'cell_invariants': [cell_dep],
     'cell_limits': [cell_dep],

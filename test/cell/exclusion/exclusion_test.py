@@ -2,7 +2,8 @@
 
 ways.py has the table of holders, and each case is one event. All holders run on one machine, which
 the event strikes, while their successors wait on the cell's machine. A holder and its successor
-append to one file, so its lines show the order of their work without any clock.
+append to one file, so its lines show the order of their work without any clock. The lock history
+must then agree with what the holder was told.
 
 --ways selects holders by name, separated by commas. CI omits those that are costly to build.
 """
@@ -11,6 +12,7 @@ import contextlib
 import functools
 import json
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -22,7 +24,7 @@ from pathlib import Path
 import programs
 from machine import CELL_ADDRESS, Machine
 from programs import DELAY_S, LEASE_S
-from ways import ALL, PROMISES_LESS, WAYS, fill, path_of
+from ways import ALL, CANNOT_KNOW, PROMISES_LESS, WAYS, fill, path_of
 
 from lib import cases
 from lib import cell as cells
@@ -72,6 +74,18 @@ class Trial:
         if any("successor" in self.lines(name) for name in NAMES):
             self.check_order()
             raise cases.Late("a lease has run out before the event")
+        locks = [lock for lock in c.locks() if lock["holders"]]
+        own = {name: self.lock_of(name, locks) for name in NAMES}
+        self.paths = {name: lock["path"] for name, lock in own.items()}
+        self.tokens = {name: lock["holders"][0]["token"] for name, lock in own.items()}
+
+    @staticmethod
+    def lock_of(name, locks):
+        # A recipe also holds shared locks, which only protect its settings.
+        own = [lock for lock in locks if f"{lock['path']}/".startswith(f"{path_of(name)}/")]
+        cases.assert_timely(own, f"{name} has lost its lock before the event")
+        lock, = [x for x in own if x["mode"] == "exclusive"] or own
+        return lock
 
     def start_holder(self, name, commands):
         way, limit = WAYS[name], "timeout 600 " if self.event == "time_limit" else ""
@@ -112,22 +126,36 @@ class Trial:
     def revoke_all(self):
         """Returns until when the tool says that each holder may run."""
         def revoke(name):
-            # A recipe also holds shared locks, which only protect its settings.
-            own = [lock for lock in locks if f"{lock['path']}/".startswith(f"{path_of(name)}/")]
-            cases.assert_timely(own, f"{name} has lost its lock before the revocation")
-            lock, = [x for x in own if x["mode"] == "exclusive"] or own
-            r = self.c.chubby("revoke", "--yes", "--json", lock["path"], check=False)
+            r = self.c.chubby("revoke", "--yes", "--json", "--token", str(self.tokens[name]),
+                              self.paths[name], check=False)
             cases.assert_timely(r.returncode != 1, f"{name} has lost its lock meanwhile")
             assert r.returncode == 0, r
             return time.monotonic() + json.loads(r.stdout)["may_run_ms"] / 1000
 
-        locks = [lock for lock in self.c.locks() if lock["holders"]]
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             return dict(zip(NAMES, pool.map(revoke, NAMES)))
 
     def judge(self):
-        self.await_all("the successor to begin", lambda name: "successor" in self.lines(name))
+        self.await_all("the successor to begin", lambda name: "successor" in self.lines(name) or
+                       (name, self.event) in CANNOT_KNOW)
         self.check_order()
+        holds = {name: self.first_hold(name) for name in NAMES
+                 if (name, self.event) not in CANNOT_KNOW}
+        wrong = {name: hold for name, hold in holds.items() if not self.is_true(name, hold)}
+        assert not wrong, cases.violated(f"the history is wrong: {wrong}{self.errors(wrong)}")
+
+    def first_hold(self, name):
+        holds = json.loads(self.c.chubby("history", "-r", "--json", path_of(name)).stdout)["holds"]
+        return next(hold for hold in holds if hold["token"] == self.tokens[name] and
+                    hold["path"] == self.paths[name])
+
+    def is_true(self, name, hold):
+        if self.event not in ("sigterm", "ctrl_c", "time_limit"):
+            return hold["abnormal"]
+        if re.match(r"chubby (lock|elect) ", WAYS[name].holder):
+            return not hold["abnormal"] and (hold["exit_status"], hold["signal"]) != (None, None)
+        # A program that a signal kills is told nothing, and its session expires.
+        return not hold["reported_lost"]
 
     def check_order(self):
         time.sleep(FINISH_S)
@@ -205,6 +233,14 @@ def pause(trial):
 
 
 @event
+def outage(trial):
+    """the whole cell is down until every holder was told of a loss, and the sessions survive"""
+    trial.c.kill(1, 2, 3)
+    time.sleep(LEASE_S + DELAY_S + FINISH_S)
+    trial.c.start(1, 2, 3)
+
+
+@event
 def revocation(trial):
     """an operator revokes each lock"""
     trial.revoke_all()
@@ -226,6 +262,6 @@ def unheard_revocation(trial):
 @case
 def exceptions():
     """the manual states each exception of the table"""
-    for (name, strike), (page, sentence) in PROMISES_LESS.items():
+    for (name, strike), (page, sentence) in (*PROMISES_LESS.items(), *CANNOT_KNOW.items()):
         assert name in (*WAYS, ALL) and hasattr(sys.modules[__name__], strike), (name, strike)
         assert sentence in " ".join(programs.read(page).split()), f"{page} lacks: {sentence}"

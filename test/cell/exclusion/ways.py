@@ -77,6 +77,10 @@ PROMISES_LESS = {
     ("node_claim", "revocation"): CLAIM,
     (ALL, "unheard_revocation"): UNHEARD,
 }
+# For these pairs, the manual says that the history cannot know what the holder was told.
+UNREPORTED = ("docs/history.md", "Claims, ZooKeeper clients, and releases inside a transaction "
+              "report nothing")
+CANNOT_KNOW = {(name, "outage"): UNREPORTED for name in ("claim", "http", "node_claim")}
 
 
 def path_of(name):

@@ -285,6 +285,40 @@ def retained_failures():
 
 
 @case
+def reports():
+    """the history records how commands end only after `upgrade finish`, and old tools read it"""
+    def run_and_read(tool=cells.CHUBBY):
+        assert subprocess.run([tool, "lock", path, "false"], env=c.env, check=False).returncode == 1
+        return statuses()[0]
+
+    def statuses():
+        return [h["exit_status"] for h in json.loads(c.chubby("history", "--json", path).stdout)[
+            "holds"]]
+
+    if not release.LISTED or release.LISTED.format not in (9, 10):
+        raise cases.Skipped("this is about the step to format 11")
+    path, old_tool = "/ls/local/job", program(OLD, "cli", "chubby")
+    with old_cell(3, lease_ms=cells.LEASE_MS) as c:
+        for upgraded in (), (1, 2):
+            install(c, NEW, *upgraded)
+            if upgraded and c.wait_master() == 3:
+                install(c, OLD, 3)
+            assert run_and_read() is None
+            c.refuses(4, "upgrade finish", "history", "--failed", path)
+            settle_without_errors(c)
+        install(c, NEW, 3)
+        finish(c)
+        assert run_and_read() == 1 and run_and_read(old_tool) is None
+        c.kill(1, 2, 3)
+        c.start(1, 2, 3)
+        c.wait_master()
+        assert statuses() == [None, 1, None, None]
+        shown = subprocess.check_output([old_tool, "history", "--json", path], env=c.env)
+        assert [hold["end"] for hold in json.loads(shown)["holds"]] == ["session_closed"] * 4
+        settle_without_errors(c)
+
+
+@case
 def numbered_nodes():
     """a cell writes what only this version can read after `upgrade finish`, and not before"""
     numbered = ("multi", "create-numbered", "/ls/local/job-", "work")

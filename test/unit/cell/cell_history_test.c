@@ -249,7 +249,7 @@ static uint32_t count_abnormal(uint32_t count)
 	uint32_t abnormal = 0;
 
 	for (uint32_t i = 0; i < count; i++)
-		abnormal += !hold_end_is_normal(found[i].end);
+		abnormal += !hold_is_normal(&found[i]);
 	return abnormal;
 }
 
@@ -264,7 +264,7 @@ static void assert_retention(struct fixture *f, uint32_t limit, const int64_t *e
 	assert_in_range(kept, count < limit ? count : limit, limit + HISTORY_PAGE_HOLDS_MAX - 1);
 	for (uint32_t i = count; i-- > 0; newer[fails[i]]++) {
 		if (at < kept && found[at].ended_unix_ms == ends[i]) {
-			assert_int_equal(!hold_end_is_normal(found[at++].end), fails[i]);
+			assert_int_equal(!hold_is_normal(&found[at++]), fails[i]);
 			continue;
 		}
 		assert_true(ends[i] <= complete_after(f, "/l"));
