@@ -355,8 +355,8 @@ int holder_end(struct holding *h, int status)
 	if (h->lost && h->options->kill_after_ms == 0 && !chubby_session_is_safe(h->cell))
 		disconnect_within(h->cell, CLOSE_AFTER_LOSS_NS);
 	else if (h->cell != NULL && !operator_disconnect(h->cell) && h->held && !h->lost)
-		say("%s: the cell did not confirm that the lock is free: others get it when this "
-		    "session has expired there",
+		say("%s: the cell did not confirm that the lock is free; it is released when the "
+		    "session expires, and the history then shows this hold as lost",
 		    h->path);
 	if (h->held && h->command_ended && !h->lost)
 		leftovers_report(h->path, &h->command);

@@ -57,7 +57,7 @@ static bool node_stays(struct removal *r, const char *path, const struct chubby_
 	if (e->code == CHUBBY_LOCK_HELD) {
 		r->held++;
 		say("%s stays: its lock is held or in lock-delay, or workers wait for it "
-		    "(`chubby who` shows who)",
+		    "(see `chubby who`)",
 		    path);
 	} else if (e->code == CHUBBY_WRONG_KIND) {
 		say("%s stays: it is a znode, which only ZooKeeper's clients change", path);

@@ -171,7 +171,7 @@ static void print_hold(const char *role, const struct wire_hold *h, int64_t now_
 	line_add_end(h);
 	line_end(PARTY_INDENT);
 	if (h->waiter_count > 0)
-		printf("    queue  %" PRIu32 " %s, the first for %s\n", h->waiter_count,
+		printf("    queue  %" PRIu32 " %s, the longest for %s\n", h->waiter_count,
 		       runs ? "waiting now" : "waiting at the end", wait);
 }
 
@@ -441,6 +441,9 @@ static int history_finish(struct inquiry *q)
 			 q->when.last_unix_ms != 0    ? " in that period"
 			 : q->when.first_unix_ms != 0 ? " since then"
 						      : "");
+	if (status == 0 && q->failed && !q->abnormal)
+		line_say(
+			"holders that crashed or were revoked report no status; add --abnormal to list them");
 	say_what_is_missing(q);
 	return status;
 }

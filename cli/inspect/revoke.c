@@ -18,7 +18,7 @@ static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.yes, "yes", "do not ask for confirmation"),
 	OPTION_TEXT(options.reason, "reason", "TEXT", "explanation to send to the holder"),
 	OPTION_NUMBER(options.token, "token", 1, INT64_MAX,
-		      "revoke only the holder with fencing token N"),
+		      "revoke only if the fencing token is N"),
 	{0},
 };
 
@@ -195,6 +195,8 @@ static int report(const struct revocation *v)
 		    path, left);
 	else
 		say_revoked(path, &v->seen);
+	if (revoked > 1 && !c->json)
+		say("%s: all %" PRIu32 " holders of this shared lock have lost it", path, revoked);
 	if (revoked > 0 && (options.yes || !c->json))
 		overlap_say_after(&v->overlap, !options.yes);
 	if (holders == 0)
@@ -223,6 +225,8 @@ static int refuse_other_token(const struct revocation *v)
 		    path, v->seen.status.holders[0].fencing_token, options.token);
 	if (v->cli->json)
 		(void)print_report(v, 0);
+	if (v->seen.status.holder_count == 0)
+		hint_at_locks_below(v->cli, false);
 	return EXIT_NOBODY;
 }
 
@@ -264,7 +268,8 @@ const struct command command_revoke = {
 	.details = "Shows the holders and asks for confirmation. Each reachable holder is\n"
 		   "notified immediately, and `chubby lock` stops its command. The lock becomes\n"
 		   "available after the lock-delay. A claim has no lock-delay, and its holder\n"
-		   "is not notified.\n"
+		   "is not notified. All holders of a shared lock have the same token, and lose\n"
+		   "the lock together; `chubby session end` removes only one.\n"
 		   "\n"
 		   "A holder that is not notified may run beside the next one. The command\n"
 		   "prints until when. After the lock-delay, only a fence protects your data.\n"

@@ -128,7 +128,7 @@ static void print_ended(const json_t *session, const json_t *held)
 	size_t i;
 	json_t *lock;
 
-	printf("session %" JSON_INTEGER_FORMAT " has been ended: ",
+	printf("session %" JSON_INTEGER_FORMAT " is ended: ",
 	       json_integer_value(json_object_get(session, "session")));
 	print_text_of(session, "principal");
 	printf(" at ");
@@ -146,8 +146,7 @@ static void print_ended(const json_t *session, const json_t *held)
 		printf(", %s, token %" JSON_INTEGER_FORMAT ": ", text_of(lock, "mode"),
 		       json_integer_value(json_object_get(lock, "token")));
 		if (left_ms > 0)
-			printf("free when its lock-delay expires, in %.1f s\n",
-			       (double)left_ms / 1000);
+			printf("its lock-delay ends in %.1f s\n", (double)left_ms / 1000);
 		else
 			printf("%s\n", json_is_true(json_object_get(lock, "taken"))
 					       ? "others hold it"

@@ -182,7 +182,7 @@ static void print_place(const struct graph_party *p)
 	if (l->holder_count > 1)
 		line_add(" and %" PRIu32 " more", l->holder_count - 1);
 	if (p->who->probe)
-		line_add(" (a standby, or waiting for any one of several locks)");
+		line_add(" (the waiter is a standby, or needs any one of several locks)");
 	else if (p->takes_turns)
 		line_add(" (behind another request of the same session)");
 }

@@ -41,9 +41,8 @@ static int leader_print(const struct cli *c, struct chubby_contents *address, ui
 		putchar('\n');
 		status = fflush(stdout) != 0 ? output_failed() : 0;
 	} else if (is_unannounced) {
-		say("%s: the election is held, but its leader has no published address (`chubby "
-		    "who` "
-		    "shows the holder; if this persists, restart it)",
+		say("%s: the election is held, but its leader has no published address; if this "
+		    "persists, restart the leader that `chubby who` shows",
 		    c->arguments[0]);
 	} else {
 		say("%s: nobody leads", c->arguments[0]);

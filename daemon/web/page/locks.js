@@ -80,7 +80,7 @@ function drawLocks(page) {
 	at("look-up").href = urlOf("lock", {path: search});
 	if (!page.all_semaphores)
 		return "Semaphores with waiters may be missing. Search for a path prefix, or use the master's page.";
-	return pageNote(page, search !== "" ? "No lock in use matches the search."
+	return pageNote(page, search !== "" ? "No lock in use matches the search. For finished holds, run `chubby history -r PATH`."
 		: argument("awaited") === "1" ? "No lock has waiters." : "No locks are held.");
 }
 
@@ -197,7 +197,7 @@ function endCell(h) {
 	return make("td", null, {"data-label": "outcome"},
 		make("span", h.lost && isReleased ? "lost: the holder could not renew its lease in time" : endOf(h),
 			{class: h.lost || !isReleased ? "warn-text" : ""}),
-		...(command ? [make("div", `the command ${command}`, {class: h.exit_status === 0 ? "faint" : ""})] : []));
+		...(command ? [make("div", `the command ${command}`, {class: h.exit_status === 0 ? "faint" : "failed"})] : []));
 }
 
 function drawHistory({holds, more}) {
