@@ -18,7 +18,7 @@ static void old_and_new_words(void **state)
 		 "keep a copy"},
 		{"two histories: replica 2 knows other values", "Diverged logs"},
 		{"diverged logs (two histories): replica 2 knows other values", "Diverged logs"},
-		{"words of a later version", "see its log"},
+		{"words of a later version", "read its log"},
 	};
 
 	(void)state;
@@ -40,7 +40,7 @@ static void the_kind_decides(void **state)
 	const char *general = doctor_advice(&s, true);
 
 	(void)state;
-	assert_non_null(strstr(general, "see its log"));
+	assert_non_null(strstr(general, "read its log"));
 	while (s.trouble_kind++ < WIRE_TROUBLE_STATE_DIFFERS) {
 		assert_string_not_equal(doctor_advice(&s, true), general);
 		assert_int_equal(strstr(doctor_advice(&s, true), "permanently") != NULL,

@@ -306,10 +306,11 @@ static void damaged_entries_do_no_harm(void **state)
 		assert_int_equal(codec_encode_entry(&e, &s.out), ERROR_OK);
 		b = buffer_view(&s.out);
 		b.size = rng_below(&s.rng, b.size);
-		/* The body is one field, and only the batch and its flag follow it. */
+		/* The body is one field, and only the batch, its flag and the report follow it. */
 		assert_true(codec_decode_entry(b, &s.arena, &back) == ERROR_MALFORMED ||
 			    (e.batch != 0 && back.batch == 0) ||
-			    (e.ends_guests_atomically && !back.ends_guests_atomically));
+			    (e.ends_guests_atomically && !back.ends_guests_atomically) ||
+			    (e.report != 0 && back.report == 0));
 		b = damaged(&s.rng, &s.arena, buffer_view(&s.out));
 		check_entry_round_trip(&s, b);
 	}

@@ -251,7 +251,7 @@ static void newer_schema_is_refused(void **state)
 		assert_int_equal(store_open(f.directory, NULL, &f.store, &trouble),
 				 ERROR_STORAGE_VERSION);
 		assert_non_null(strstr(trouble, "77"));
-		assert_non_null(strstr(trouble, " 10 "));
+		assert_non_null(strstr(trouble, " 11 "));
 		free(trouble);
 		fixture_release(&f);
 	}
