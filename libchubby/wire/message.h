@@ -815,7 +815,7 @@ struct wire_lock_summary {
 	int64_t held_ms, longest_hold_ms;
 	uint32_t standbys;
 	int64_t longest_blocked_ms;
-	bool election;
+	bool election, directory;
 	struct bytes key;
 };
 

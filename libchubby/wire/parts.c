@@ -312,6 +312,7 @@ static const struct field lock_summary_rows[] = {
 	I64(LockSummary, longest_blocked_ms, wire_lock_summary, longest_blocked_ms),
 	BOOL(LockSummary, election, wire_lock_summary, election),
 	TEXT(LockSummary, key, wire_lock_summary, key, WIRE_PATH_MAX_BYTES),
+	BOOL(LockSummary, directory, wire_lock_summary, directory),
 };
 const struct fields wire_lock_summary = FIELDS(lock_summary_rows);
 

@@ -21,8 +21,8 @@
 #define ANNOUNCE_MS 3000
 
 static const char advice[] =
-	"if it is an election, restart its leader or run `chubby revoke` on it; the next leader "
-	"publishes its address";
+	"if it is an election, restart its leader, and the next one publishes its address; ignore "
+	"this for an ordinary lock";
 
 struct search {
 	struct chubby_operator *master;
@@ -58,7 +58,7 @@ static bool lacks_address(struct search *s, const struct wire_lock_summary *row,
 	struct reply reply;
 	bool is_suspect;
 
-	if (row->kind != WIRE_KIND_LOCK || row->election || row->holders != 1 ||
+	if (!row->directory || row->election || row->holders != 1 ||
 	    row->longest_hold_ms < ANNOUNCE_MS)
 		return false;
 	arena_init(&arena, REPLY_MAX_BYTES);

@@ -90,6 +90,7 @@ static void take_lock(struct hold_search *query, const struct node *n)
 
 	query->work += l->holder_count / 8 + steps;
 	row->election = row->kind == WIRE_KIND_LOCK && cell_lock_has_leader(s->master->cell, n);
+	row->directory = row->kind == WIRE_KIND_LOCK && n->kind == NODE_DIRECTORY;
 	row->locks++;
 	row->holders += l->holder_count;
 	for (uint32_t i = 0; i < l->holder_count; i++)
