@@ -498,6 +498,9 @@ static void outcome_report(const struct holding *h)
 {
 	struct hold_report report = h->outcome;
 
+	/* --once-per and queues reject a run that exits with 0 after it was told to stop. */
+	if (report.has_exit_status && report.exit_status == 0 && h->ended_by != 0)
+		report = (struct hold_report){.signal = (uint32_t)h->ended_by};
 	report.lost = h->lost && atomic_load(&h->taken) == NULL;
 	if (h->cell != NULL)
 		operator_report(h->cell, report);

@@ -442,8 +442,8 @@ static int history_finish(struct inquiry *q)
 			 : q->when.first_unix_ms != 0 ? " since then"
 						      : "");
 	if (status == 0 && q->failed && !q->abnormal)
-		line_say(
-			"holders that crashed or were revoked report no status; add --abnormal to list them");
+		line_say("holders that crashed or were revoked report no status; add "
+			 "--abnormal to list them");
 	say_what_is_missing(q);
 	return status;
 }

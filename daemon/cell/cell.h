@@ -1200,6 +1200,10 @@ struct history_reach {
 };
 struct history_reach cell_history_reach(const struct cell *c, const struct history_query *q);
 
+/* Returns whether a group uses this lock for coordination. Waiters hold such locks too, so they
+ * must not be shown as holders of the group. */
+bool slot_group_lock_is_internal(const struct cell *c, struct bytes path);
+
 /* Writes at most `limit` holds, the latest first, and returns their number. */
 uint32_t cell_history_find(const struct cell *c, const struct history_query *q, uint32_t limit,
 			   struct past_hold *ret_holds);

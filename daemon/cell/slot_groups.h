@@ -9,9 +9,6 @@ enum slot_group { SLOT_GROUP_NONE, SLOT_GROUP_SEMAPHORE, SLOT_GROUP_SHARDS };
 enum slot_group cell_slot_group(const struct cell *c, struct bytes directory);
 /* Returns the kind of group whose slots have names like the last component of this path. */
 enum slot_group slot_group_by_name(struct bytes path);
-/* Returns whether a group uses this lock for coordination. Waiters hold such locks too, so they
- * must not be shown as holders of the group. */
-bool slot_group_lock_is_internal(const struct cell *c, struct bytes path);
 /* Returns the last component of a path. */
 struct bytes path_base_name(struct bytes path);
 

@@ -122,6 +122,7 @@ static void look_for_loss(struct meters *m, const struct cell *cell,
 	const struct entry *entry = applied->entry;
 	const struct outcome *o = applied->outcome;
 	enum session_end_reason reason = entry->session_end.reason;
+	const bool is_reported = (entry->report & REPORT_LOST) != 0;
 	const struct node *first = NULL;
 	uint64_t lost = 0;
 
@@ -130,12 +131,18 @@ static void look_for_loss(struct meters *m, const struct cell *cell,
 	if (entry->kind == ENTRY_SESSION_END && reason == SESSION_END_IDLE)
 		return;
 	for (uint32_t i = 0; i < o->effect_count; i++) {
+		const struct node *n;
+
 		if (o->effects[i].kind != EFFECT_HOLD_ENDED)
 			continue;
+		n = cell_node(cell, o->effects[i].instance);
+		/* Waiters and standbys hold internal locks too, but have no work to stop. */
+		if (is_reported && n != NULL && slot_group_lock_is_internal(cell, n->path))
+			continue;
 		if (lost++ == 0)
-			first = cell_node(cell, o->effects[i].instance);
+			first = n;
 	}
-	if (lost == 0 && (entry->report & REPORT_LOST) != 0)
+	if (lost == 0 && is_reported)
 		return;
 	m->locks_lost += lost;
 	m->sessions_expired += entry->kind == ENTRY_SESSION_END && reason == SESSION_END_EXPIRED;

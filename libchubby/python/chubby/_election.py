@@ -159,6 +159,9 @@ class BaseTerm(Holder):
         """True while this candidate leads. Once it was False, it stays False."""
         if not self.is_held:
             self._has_lapsed = True
+            for hold in list(self._ledger.open):
+                if hold.grant.was_in_doubt:
+                    hold.grant.mark_lost()
         return not self._has_lapsed
 
     def _hand(self, hold: Hold) -> Hold:

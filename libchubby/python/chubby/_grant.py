@@ -142,12 +142,11 @@ class Grant:
                 function()
             self._report_end()
 
-    def lapse(self, why: str) -> None:
-        """Does the same as lose(), for a lock that the cell may still consider held."""
+    def mark_lost(self) -> None:
+        """Lets the lock history show that the holder had to stop, even if the session recovers."""
         if not self._end.locked():
             with contextlib.suppress(ChubbyError, MemoryError):  # The holder must be told anyway.
                 self.handle.use(lib.chubby_mark_lost)
-        self.lose(why)
 
     def retire(self, why: str) -> None:
         """Reports a loss to the application, but keeps the lock in the cell until close()."""

@@ -243,7 +243,8 @@ class Session:
         for grant in self.grants.copy():
             if grant.lock_delay <= lock_delay:
                 with contextlib.suppress(MemoryError):  # The other holders must still be told.
-                    grant.lapse(why)
+                    grant.mark_lost()
+                    grant.lose(why)
 
     def _stop_timers(self) -> None:
         self._jeopardy = None

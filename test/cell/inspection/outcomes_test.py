@@ -27,11 +27,17 @@ lost = []
 expired = client.lock("/ls/local/jobs/expired", lock_delay=0.1, on_lost=lost.append)
 expired.acquire()
 closed = lock(closing, "closed")
+slot = closing.semaphore("/ls/local/jobs/pool", 1, lock_delay=60)
+slot.acquire()
+terms = client.lead("/ls/local/jobs/term", lock_delay=60)
+term = next(terms)
 print("holding", flush=True)
 input()
-wait(lambda: not (told.is_held or continued.is_held or closed.is_held) and lost)
+wait(lambda: not (told.is_held or continued.is_held or closed.is_held or term.held) and lost)
 print("lapsed", flush=True)
 wait(lambda: continued.is_held and closing.state == chubby.State.CONNECTED)
+assert not term.held
+terms.close()
 for each in told, continued, unaware, lock(client, "later"):
     each.release()
 closing.close()
@@ -78,6 +84,9 @@ def commands():
         assert "no failed command" in c.chubby("history", "--failed", f"{JOBS}/plain-good").stderr
         c.chubby("lock", "--once-per", "1h", f"{JOBS}/once-good", "--", "false")
         assert "once-good" not in holds(c, "--failed"), "a skipped start has no status"
+        c.chubby("lock", "--once-per", "1h", f"{JOBS}/stopped", "--", "sh", "-c",
+                 "trap 'kill $!; exit 0' TERM; sleep 600 & kill $PPID; wait", check=False)
+        assert holds(c, "--failed")["stopped"]["signal"] == signal.SIGTERM
 
 
 @case
@@ -100,11 +109,11 @@ def outage():
         cases.assert_timely(all(hold["end"] != "session_expired" for hold in told.values()),
                             "a session has expired")
         assert {name: hold["reported_lost"] for name, hold in told.items()} == {
-            "told": True, "expired": True, "closed": True,
+            "told": True, "expired": True, "closed": True, "pool/slot-1": True, "term": True,
             "continued": False, "unaware": False, "later": False}, told
-        assert set(holds(c, "--abnormal")) == {"told", "expired", "closed"}
+        assert set(holds(c, "--abnormal")) == {"told", "expired", "closed", "pool/slot-1", "term"}
         assert not holds(c, "--failed")
-        await_losses(c, 3)
+        await_losses(c, 5)
 
 
 @case
