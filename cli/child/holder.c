@@ -355,8 +355,9 @@ int holder_end(struct holding *h, int status)
 	if (h->lost && h->options->kill_after_ms == 0 && !chubby_session_is_safe(h->cell))
 		disconnect_within(h->cell, CLOSE_AFTER_LOSS_NS);
 	else if (h->cell != NULL && !operator_disconnect(h->cell) && h->held && !h->lost)
-		say("%s: the cell did not confirm that the lock is free; it is released when the "
-		    "session expires, and the history then shows this hold as lost",
+		say("%s: the cell did not confirm that the lock is free; if the request did not "
+		    "arrive, the lock is released when the session expires, and the history "
+		    "shows this hold as lost",
 		    h->path);
 	if (h->held && h->command_ended && !h->lost)
 		leftovers_report(h->path, &h->command);
@@ -498,9 +499,6 @@ static void outcome_report(const struct holding *h)
 {
 	struct hold_report report = h->outcome;
 
-	/* --once-per and queues reject a run that exits with 0 after it was told to stop. */
-	if (report.has_exit_status && report.exit_status == 0 && h->ended_by != 0)
-		report = (struct hold_report){.signal = (uint32_t)h->ended_by};
 	report.lost = h->lost && atomic_load(&h->taken) == NULL;
 	if (h->cell != NULL)
 		operator_report(h->cell, report);

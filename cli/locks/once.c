@@ -191,6 +191,7 @@ int once_run(struct holding *h, const struct once *o, char *const command[])
 		say("%s: the command was asked to stop, so this run does not count for --once-per",
 		    h->path);
 		h->ended_by = h->asked_to_end;
+		h->outcome = (struct hold_report){.signal = (uint32_t)h->ended_by};
 		return 128 + h->ended_by;
 	}
 	record_write(h, o, began_unix_ms);

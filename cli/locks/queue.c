@@ -228,6 +228,7 @@ static int job_run(struct holding *h, struct worker *w, char *const command[])
 		say("%s: this worker was asked to stop, so the job goes back to the queue",
 		    h->path);
 		h->ended_by = h->asked_to_end;
+		h->outcome = (struct hold_report){.signal = (uint32_t)h->ended_by};
 		status = 128 + h->ended_by;
 	}
 	return status;

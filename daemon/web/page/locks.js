@@ -80,7 +80,7 @@ function drawLocks(page) {
 	at("look-up").href = urlOf("lock", {path: search});
 	if (!page.all_semaphores)
 		return "Semaphores with waiters may be missing. Search for a path prefix, or use the master's page.";
-	return pageNote(page, search !== "" ? "No lock in use matches the search. For finished holds, run `chubby history -r PATH`."
+	return pageNote(page, search !== "" ? "No lock in use matches the search. For finished holds, use “chubby history --recursive”."
 		: argument("awaited") === "1" ? "No lock has waiters." : "No locks are held.");
 }
 
