@@ -186,7 +186,7 @@ static int report(const struct revocation *v)
 	if (c->json)
 		status = print_report(v, revoked);
 	else if (revoked == 0 && holders > 0)
-		say("%s: that holder no longer holds the lock; nothing was changed", path);
+		say("%s: that holder has given up the lock meanwhile; nothing was changed", path);
 	else if (revoked == 0)
 		say("%s: nobody holds this lock", path);
 	else if (!v->overlap.has_sessions)
