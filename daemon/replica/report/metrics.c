@@ -63,8 +63,10 @@ static void add_locks(const struct readings *v, struct web_metric_list *list)
 {
 	web_counter(list, "lock_grants_total", "Lock acquisitions (master only).",
 		    (double)v->meters->grants);
-	web_counter(list, "locks_lost_total", "Locks that their holders lost or that were revoked.",
-		    (double)v->meters->locks_lost);
+	web_counter(
+		list, "locks_lost_total",
+		"Locks lost through session failure or revocation, or reported lost by holders.",
+		(double)v->meters->locks_lost);
 	web_gauge(list, "history_holds", "Acquisitions recorded in the [lock history](history.md).",
 		  (double)v->history_holds);
 	web_gauge(list, "history_bytes", "Size of the lock history.", (double)v->history_bytes);
