@@ -137,12 +137,17 @@ class Trial:
 
     def judge(self):
         self.await_all("the successor to begin", lambda name: "successor" in self.lines(name) or
-                       (name, self.event) in CANNOT_KNOW)
+                       (name, self.event) in CANNOT_KNOW or self.has_taken_again(name))
         self.check_order()
         holds = {name: self.first_hold(name) for name in NAMES
                  if (name, self.event) not in CANNOT_KNOW}
         wrong = {name: hold for name, hold in holds.items() if not self.is_true(name, hold)}
         assert not wrong, cases.violated(f"the history is wrong: {wrong}{self.errors(wrong)}")
+
+    def has_taken_again(self, name):
+        """After an outage, a queue's worker may get its own job again before its successor."""
+        return (name, self.event) == ("work", "outage") and \
+            self.first_hold(name)["end"] != "running"
 
     def first_hold(self, name):
         holds = json.loads(self.c.chubby("history", "-r", "--json", path_of(name)).stdout)["holds"]
