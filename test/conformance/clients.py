@@ -23,25 +23,29 @@ Client = collections.namedtuple(
     "Client", "command sleeps_itself dies_when_exhausted small_heap", defaults=[False, False, None])
 
 
-def library_of(top):
-    """Links libchubby again, with the C files that differ in the copy ahead of the built ones."""
+def link_again(top, target, output, parts=("libchubby/",)):
+    """Links a target again, with the C files that differ in the copy ahead of the built ones."""
     build = os.path.dirname(os.path.realpath(f"{BUILD}/libchubby"))
     objects = []
     with open(f"{build}/compile_commands.json", encoding="utf-8") as f:
         for unit in json.load(f):
             file = os.path.relpath(os.path.join(build, unit["file"]), TOP)
-            if unit["output"].startswith("libchubby/") and file.startswith("libchubby/") and \
+            if unit["output"].startswith(parts) and file.startswith(parts) and \
                     not filecmp.cmp(f"{TOP}/{file}", f"{top}/{file}", shallow=False):
                 words = shlex.split(unit["command"])
                 objects.append(f"{top}/{len(objects)}.o")
                 subprocess.run([*words[:words.index("-MD")], "-w", "-o", objects[-1], "-c",
                                 f"{top}/{file}"], cwd=build, check=True)
-    target = os.path.relpath(os.path.realpath(f"{build}/libchubby/libchubby.so"), build)
+    target = os.path.relpath(os.path.realpath(f"{build}/{target}"), build)
     link = shlex.split(subprocess.run(["ninja", "-t", "commands", "-s", target], cwd=build,
                                       check=True, capture_output=True, text=True).stdout)
     at = link.index("-o") + 1
-    link[at:at + 1] = [f"{top}/libchubby.so.0", *objects, "-Wl,--allow-multiple-definition"]
+    link[at:at + 1] = [output, *objects, "-Wl,--allow-multiple-definition"]
     subprocess.run(link, cwd=build, check=True)
+
+
+def library_of(top):
+    link_again(top, "libchubby/libchubby.so", f"{top}/libchubby.so.0")
     return f"{top}/libchubby.so.0"
 
 

@@ -112,6 +112,46 @@ def short_outage(command):
 # ---- a lock is lost ------------------------------------------------------------------------------
 
 @case
+def late_answers(command):
+    """a holder whose last renewal was answered late loses its lock before the next one begins"""
+    with playing(command, USUAL_S, own_links=True) as (s, d):
+        d.lock("a")
+        rival = s.rival(place=1)
+        # Each client asks for a renewal within a quarter of the lease, so that answer is at least
+        # two seconds late. The sleeps are the durations of the faults.
+        with s.answers_delayed():
+            time.sleep(USUAL_S / 4 + 2)
+        time.sleep(1)
+        s.cut_off()  # Otherwise the cell would tell the client that its session has expired.
+        cases.assert_timely(d.holds("a"), "the lease has ended before the link was cut")
+        rival.granted("r")
+        # The question follows the grant, so no delay can make a correct client answer "true".
+        never(d.holds("a"), "two hold the lock")
+        d.expect("a", "lost")
+        late_s = d.came_at["a", "lost"] - rival.came_at["r", "granted"]
+        cases.assert_timely(late_s <= 0,
+                            f"the loss was reported {late_s:.2f} s after the next holder began")
+        s.mend()
+
+
+@case
+def drift_allowance(command):
+    """a holder gives up its lock 2% of the lease early, because both clocks may be wrong by 1%"""
+    def left_s():
+        return max((h.get("expires_in_ms", 0) for h in s.who()["holders"]), default=0) / 1000
+
+    with playing(command, USUAL_S) as (s, d):
+        d.lock("a")
+        # The next renewal is not due before the cut, so the client knows the cell's deadline.
+        cells.wait_for("a recent renewal", lambda: left_s() > USUAL_S - 1)
+        s.cut_off()
+        # Each delay makes the question later, and so cannot make a correct client answer "true".
+        time.sleep(max(0, left_s() - 0.019 * USUAL_S))
+        never(d.holds("a"), "the lease has no allowance for clock drift")
+        s.mend()
+
+
+@case
 def long_outage(command):
     """when the cell is down for longer than a lease, a holder is told, and a waiter waits on"""
     with playing(command, SHORT_S) as (s, d):

@@ -15,12 +15,12 @@ conformance_clients = {
 }
 # In their short test, the examples play only the cases whose rules their pages teach.
 example_cases = ['silent_master', 'forgotten_connection', 'short_outage', 'cut_off',
-  'sleeping_machine', 'revoked_unheard', 'certificate']
+  'late_answers', 'sleeping_machine', 'revoked_unheard', 'certificate']
 # Each case starts a JVM, which is expensive. So in CI, Java plays half of them.
 java_cases = ['silent_master', 'long_outage', 'cut_off', 'paused_waiter', 'stale_grant',
   'sleeping_machine', 'revoked_unheard', 'lost_grant', 'each_answer_lost',
   'cancel_after_lost_grant', 'many_locks', 'many_waiters', 'rolled_back', 'slow_commit',
-  'ephemeral', 'ephemeral_answers_lost']
+  'ephemeral', 'ephemeral_answers_lost', 'late_answers', 'drift_allowance']
 # A JVM needs over two seconds of CPU time for its first TLS connection. Those tests run alone, and
 # with fewer concurrent cases, so that each JVM gets that time before its case times out.
 fewer_at_once = ['--at-once', '3']

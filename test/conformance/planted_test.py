@@ -1,4 +1,4 @@
-"""The conformance suite must find each bug of planted.txt, by the case that is named there.
+"""Each bug of planted.txt must be found by the case that is named there.
 
   --client NAME   only the bugs of this client
 """
@@ -9,9 +9,10 @@ import subprocess
 import sys
 import tempfile
 
-from lib import cases
+from clients import link_again
+from lib import cases, java
 from lib.cases import case, option
-from lib.cell import TOP
+from lib.cell import BUILD, TOP
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ONLY = option("client", "")
@@ -28,29 +29,66 @@ def source_with(file, old):
 
 
 def copy_with(top, file, old, new):
-    for part in "docs", "libchubby", "proto", "test/conformance":
-        shutil.copytree(f"{TOP}/{part}", f"{top}/{part}")
+    for part in "cli", "deploy", "docs", "libchubby", "proto", "test":
+        shutil.copytree(f"{TOP}/{part}", f"{top}/{part}", symlinks=True)
     with open(f"{top}/{file}", "w", encoding="utf-8") as f:
         f.write(source_with(file, old).replace(old, new))
+    if file.endswith(".java"):
+        patch_jar(top, file)
+
+
+def patch_jar(top, file):
+    """Compiles one file into a copy of the built jar, which is much faster than Maven."""
+    modules = shutil.copytree(java.built(), f"{top}/modules")
+    jar = java.class_path()[1].replace(java.built(), modules)
+    source = f"{top}/{os.path.basename(file)}"
+    with open(f"{top}/{file}", encoding="utf-8") as f, open(source, "w", encoding="utf-8") as out:
+        out.write(re.sub(r"\b(com\.google|io\.grpc)\.", r"chubby.internal.\g<0>", f.read()))
+    flags = [f"-J{flag}" for flag in java.FLAGS]
+    subprocess.run(["javac", *flags, "-proc:none", "-encoding", "UTF-8", "-cp", jar,
+                    "-d", f"{top}/classes", source], check=True)
+    subprocess.run(["jar", *flags, "-u0f", jar, "-C", f"{top}/classes", "."], check=True)
+    with open(f"{modules}/sources", "w", encoding="utf-8") as f:
+        f.write(java.digest(top))
+
+
+def build_of(top, file):
+    """Returns a directory like the build, in which the tool and the library have the bug."""
+    if not file.endswith(".c"):
+        return BUILD
+    for part in "", "/cli", "/libchubby":
+        os.mkdir(f"{top}/build{part}")
+        for name in os.listdir(BUILD + part):
+            if name not in ("cli", "libchubby", "chubby") and not name.startswith("libchubby.so"):
+                os.symlink(f"{BUILD}{part}/{name}", f"{top}/build{part}/{name}")
+    link_again(top, "cli/chubby", f"{top}/build/cli/chubby", ("cli/", "libchubby/"))
+    link_again(top, "libchubby/libchubby.so", f"{top}/build/libchubby/libchubby.so.0")
+    os.symlink("libchubby.so.0", f"{top}/build/libchubby/libchubby.so")
+    return f"{top}/build"
 
 
 def file_of(finder):
-    for test in "lifecycle", "names":
+    for test in "lifecycle", "names", "claims":
         with open(f"{HERE}/{test}_test.py", encoding="utf-8") as f:
             if f"\ndef {finder}(" in f.read():
                 return f.name
     return f"{HERE}/conformance_test.py"
 
 
-def assert_found(client, finder, file, old, new):
+def assert_found(client, finder, file, test, old, new):
     with tempfile.TemporaryDirectory() as room:
-        copy_with(f"{room}/source", file, old, new)
+        copy_with(top := f"{room}/source", file, old, new)
         # A bound on a time could fail by chance, and would hide that the bug was missed.
-        r = subprocess.run(
-            [sys.executable, f"{TOP}/test/cell/run", file_of(finder), finder,
-             "--client", client, "--source", f"{room}/source"], capture_output=True, text=True,
-            env=dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0", CHUBBY_TEST_RELEASE="0"),
-            check=False)
+        env = dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0", CHUBBY_TEST_RELEASE="0")
+        if test:  # A test outside the suite has no --source, so its copy runs.
+            words = [f"{top}/test/cell/run", f"{top}/{test[0]}", *test[1:]]
+            build = build_of(top, file)
+            env.update(CHUBBY_BUILD=build, CHUBBY_JAVA_BUILD=top,
+                       LD_LIBRARY_PATH=f"{build}/libchubby")
+        else:
+            words = [f"{TOP}/test/cell/run", file_of(finder), "--client", client, "--source", top]
+        r = subprocess.run([sys.executable, *words, finder], capture_output=True, text=True,
+                           env=env, check=False)
     # A planted bug must not look like a real one to test/run.
     r.stdout = r.stdout.replace(cases.violated(""), "").replace(" [late]", "")
     if skipped := re.search(r"# SKIP (.*)", r.stdout):
@@ -59,7 +97,8 @@ def assert_found(client, finder, file, old, new):
     kinds = "AssertionError|scene.Unsafe|lib.cases.Late"
     failure = re.search(rf"(?s), in {finder}\n.*# (({kinds})[^\n]*)", r.stdout)
     assert r.returncode == 1 and failure and "- ready" not in failure[1], r.stdout + r.stderr
-    print(failure[1])
+    assert not re.search(r", in (build|maven)\n|build failed|\b0 tests found", r.stdout), r.stdout
+    print(failure[1], *re.findall(r"=> .*", r.stdout)[:1])  # JUnit names the failure later.
 
 
 @case
@@ -71,14 +110,15 @@ def bugs_apply():
 
 def add_case(paragraph):
     head, what, *lines = paragraph.splitlines()
-    client, finder, file = head.split()
+    client, label, file, *test = head.split()
+    finder = label.split("/")[0]
     old, new = ("\n".join(line[1:] for line in lines if line[0] == mark) for mark in "<>")
     QUOTED.append((file, old))
 
     def planted():
-        assert_found(client, finder, file, old, new)
+        assert_found(client, finder, file, test, old, new)
     planted.__doc__ = f"{finder} finds in {client}: {what}"
-    name = f"{client}_{finder}".replace("-", "_")
+    name = re.sub("[-/]", "_", f"{client}_{label}")
     assert name not in globals(), f"two bugs are named {name}"
     if ONLY in ("", client):
         globals()[name] = case(planted)

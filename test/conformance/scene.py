@@ -13,7 +13,7 @@ import time
 
 from lib import cases, processes
 from lib import cell as cells
-from lib.relay import Relay
+from lib.relay import Link, Relay
 
 PATH = "/ls/local/job"
 ANSWER_S = 2 * cases.HANG_S  # A runtime may need long to start on a busy machine.
@@ -116,13 +116,27 @@ class Program:
 
 
 class Scene:
-    def __init__(self, replicas, tls, lease_s, host="127.0.0.1", **cell):
+    def __init__(self, replicas, tls, lease_s, host="127.0.0.1", own_links=False, **cell):
+        """With `own_links`, each connection has its own Links, as answers_delayed() needs."""
         self.lease_s, self.drivers = lease_s, []
         self.excuse = None  # why no client could have kept its lease
         self.cell = cells.Cell(replicas, tls=tls, lease_ms=MASTER_LEASE_MS, forwarded=True,
                                **{"web": False, **cell},
                                addresses=lambda i: (f"{host}:{self.relays[i].port}", None))
         self.relays = {i: Relay(self.cell.base + i) for i in self.cell.first_machines()}
+        self.links = []  # for each connection, the Link to the replica and the Link back
+        self.new_mtu = None  # of the links of new connections
+        self.links_mutex = threading.Lock()
+        if own_links:
+            for relay in self.relays.values():
+                relay.links = self.add_links
+
+    def add_links(self, _):
+        there, back = Link(), Link()
+        with self.links_mutex:
+            there.mtu = back.mtu = self.new_mtu
+            self.links.append((there, back))
+        return there, back
 
     @contextlib.contextmanager
     def playing(self):
@@ -199,9 +213,32 @@ class Scene:
         for relay in self.relays.values():
             relay.open.clear()
 
+    @contextlib.contextmanager
+    def answers_delayed(self):
+        """Keeps answers back until the block ends. After that no request passes, so that the late
+        answers are the last ones. New connections carry nothing."""
+        with self.links_mutex:
+            self.new_mtu, links = 0, list(self.links)
+        assert links, "the scene needs own_links, and a client that has connected"
+        for _, back in links:
+            back.mtu = 0
+        yield
+        for there, _ in links:
+            there.mtu = 0
+        for _, back in links:
+            back.mtu = None
+
+    def pass_all(self):
+        """Ends the fault of answers_delayed(), and keeps the connections."""
+        with self.links_mutex:
+            self.new_mtu = None
+            for there, back in self.links:
+                there.mtu = back.mtu = None
+
     def mend(self):
         for relay in self.relays.values():
             relay.mend()
+        self.pass_all()
 
     @contextlib.contextmanager
     def without_master(self):
