@@ -331,7 +331,8 @@ static struct zk_request *request_next(struct zookeeper_client *c)
 		request_plan(c, q);
 	if (c->end != ZOOKEEPER_END_NONE)
 		return NULL;
-	if (last == NULL && !q->is_greeting && q->opcode == ZK_PING && ping_is_urgent(c))
+	/* Behind a resynchronization, ping_overtake() answers instead, without a zxid. */
+	if (q == c->requests && !q->is_greeting && q->opcode == ZK_PING && ping_is_urgent(c))
 		return q;
 	if (q->way != ZK_VISIT && q->arrived_ns > c->renewed_ns + ZK_SLACK_NS)
 		return NULL; /* G1 */

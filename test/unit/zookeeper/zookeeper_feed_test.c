@@ -163,6 +163,30 @@ static void repeated_gaps_do_not_starve_a_request(void **state)
 	gateway_end(g);
 }
 
+/* A client that saw the new zxid would not ask for the gap's events at another gateway. */
+static void an_urgent_ping_does_not_pass_the_events_of_a_gap(void **state)
+{
+	struct gateway *g = gateway_start(
+		&(struct zookeeper_config){.timeout_max_ns = 4 * NS_PER_S});
+	struct zookeeper_client *c = client_connected(g);
+	struct got got;
+
+	(void)state;
+	read_send(g, c, ZK_GET_DATA, "/a");
+	look_answer(g, "/a", &old);
+	assert_true(client_get(g, c).is_there);
+	feed_lose(g);
+	(void)request_begin(g, -2, ZK_PING);
+	request_send(g, c);
+	got = client_get(g, c);
+	assert_int_equal(got.xid, -2);
+	assert_int_equal(got.zxid, 0);
+	look_answer(g, "/a", &written);
+	gets_event(g, c, WRITTEN);
+	assert_end(c, NONE);
+	gateway_end(g);
+}
+
 static void an_import_that_began_in_the_gap_is_noticed(void **state)
 {
 	struct gateway *g = gateway_start(NULL);
@@ -223,6 +247,7 @@ int main(void)
 		cmocka_unit_test(a_second_gap_does_not_hide_the_first),
 		cmocka_unit_test(a_snapshot_read_keeps_its_revision_across_a_gap),
 		cmocka_unit_test(repeated_gaps_do_not_starve_a_request),
+		cmocka_unit_test(an_urgent_ping_does_not_pass_the_events_of_a_gap),
 		cmocka_unit_test(an_import_that_began_in_the_gap_is_noticed),
 	};
 
