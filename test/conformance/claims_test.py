@@ -37,7 +37,8 @@ def grant(d, *words, path=PATH):
 def check_hold(s, d):
     token, own, left, was_held, fence, sequencer = grant(d, "claim", "-", HOUR_MS, 1, "details")
     assert s.tokens() == [int(token)] and s.who()["holders"][0]["owner"] == "driver"
-    assert 0.9 * HOUR_MS < int(left) < HOUR_MS and was_held == "false" and len(own) >= 22
+    never(int(left) > 0.981 * HOUR_MS, "the claim has no allowance for clock drift")
+    assert 0.9 * HOUR_MS < int(left) and was_held == "false" and len(own) >= 22
     assert fence.endswith("/job") and fence in sequencer
     s.tool("check", sequencer)
     again = grant(d, "claim", own, 1000, 0, "details")
@@ -109,6 +110,26 @@ def check_lost_answers(s, d):
     assert s.tokens() == tokens
 
 
+def check_late_answers(s, d):
+    """The time that a claim has left does not include the time that the answer was under way."""
+    def cell_left_ms():
+        return max((holder["claim_left_ms"] for holder in s.who()["holders"]), default=0)
+
+    for command, ttl_ms in ("claim", 20_000), ("extend", 40_000):
+        before_ms, name = cell_left_ms(), next(names)
+        with s.answers_delayed():
+            d.send(command, name, PATH, "late", ttl_ms, 0, "details")
+            cells.wait_for(f"the {command}", lambda ms=before_ms: cell_left_ms() > ms)
+            time.sleep(2)  # the duration of the fault, which exceeds the allowance for drift
+            released = time.monotonic()
+        s.pass_all()
+        left_ms = int(d.expect(name, "granted").split()[2])
+        # The driver has measured after `released`, and the cell measures before the clock is read.
+        most_ms = cell_left_ms() + (time.monotonic() - released) * 1000
+        never(left_ms > most_ms, f"the {command} has {left_ms} ms left, instead of {most_ms:.0f}")
+    assert ask(d, "release", "late") == "released true"
+
+
 def check_late_copies(s, d):
     late = s.relays[1].delay(b"run-41")
     ask(d, "release", "run-41")
@@ -178,8 +199,9 @@ def check_passing_over(s, d):
 @case
 def calls(command):
     """the three calls are idempotent; only an id that the caller never learned is cleaned up"""
-    with playing(command, LONGEST_S) as (s, d):  # The checks share a driver, since JVMs are costly.
-        for check in (check_hold, check_options, check_waits, check_late_copies,
+    # The checks share a driver, since JVMs are costly.
+    with playing(command, LONGEST_S, own_links=True) as (s, d):
+        for check in (check_hold, check_options, check_waits, check_late_answers, check_late_copies,
                       check_release_between_requests, check_grant_after_cancel, check_passing_over,
                       check_lost_answers):
             check(s, d)
