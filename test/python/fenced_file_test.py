@@ -5,8 +5,10 @@ import fcntl
 import os
 import pathlib
 import random
+import re
 import signal
 import subprocess
+import sys
 import tempfile
 import threading
 import types
@@ -206,6 +208,28 @@ def unsynced_token():
         with mock.patch("os.fdatasync") as sync:
             file.read(6)
         assert sync.called
+
+
+@case
+def sync_order():
+    """the package and the tool sync the contents and the token, rename, and sync the directory"""
+    def steps(*words):
+        r = subprocess.run(["strace", "-fy", "-e", "trace=fsync,fdatasync,/^rename", *words],
+                           input="new", capture_output=True, text=True, timeout=world.PATIENCE_S,
+                           check=True)
+        names = {os.path.basename(os.path.dirname(file.path)): "directory",
+                 "count.part": "contents", "count.fence": "token"}
+        return [names[synced] if synced else "rename" for synced in re.findall(
+            r"sync\(\d+<.*/(count\.part|[^/>]*)[^/>]*>|rename\w*\(.*count\.part", r.stderr)]
+
+    cases.needs("strace")
+    program = "import sys, chubby; chubby.FencedFile(sys.argv[1]).write(5, b'new')"
+    for words in ([sys.executable, "-c", program],
+                  [world.cells.CHUBBY, "fence", "write", "--token", "5"]):
+        with new_file() as file:
+            taken = steps(*words, file.path)
+            assert taken == ["contents", "directory", "token", "rename", "directory"], (
+                words, taken)
 
 
 @case

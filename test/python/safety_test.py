@@ -2,6 +2,7 @@
 import asyncio
 import contextlib
 import ctypes
+import json
 import os
 import threading
 import time
@@ -90,6 +91,18 @@ def guarded_changes():
             revoke(lock.path)
             hold.write(lock.path, b"late")
         assert client.get(lock.path)[0] == b""
+
+
+@case
+def lock_delay():
+    """the cell learns the lock-delay of each kind of hold, and the default is 15 seconds"""
+    with chubby.Client() as client:
+        for options, expected_ms in ({}, 15000), ({"lock_delay": 7.5}, 7500):
+            for holder in (client.lock(path(), **options), client.semaphore(path(), **options),
+                           client.lock(path(), ephemeral=True, **options)):
+                with holder as hold:
+                    who = json.loads(world.cell.chubby("who", "--json", hold.fence_name).stdout)
+                    assert [h["lock_delay_ms"] for h in who["holders"]] == [expected_ms], who
 
 
 @case
