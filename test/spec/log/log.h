@@ -140,8 +140,14 @@ inline elect(r, b, q) {
 		for (i : 0 .. REPLICAS - 1) {
 			if
 			:: has(q, i) && R.report[i].vote[j] > R.reported[j] &&
-			   !MISTAKE(votes_ignored) ->
-				R.reported[j] = R.report[i].vote[j]; R.recovered = j
+			   !MISTAKE(votes_ignored) &&
+			   !(R.report[i].vote[j] < R.reported[j - 1] &&
+			     MISTAKE(older_votes_ignored)) ->
+				R.reported[j] = R.report[i].vote[j];
+				if
+				:: R.recovered > R.written.learned && MISTAKE(read_after_first_slot)
+				:: else -> R.recovered = j
+				fi
 			:: else
 			fi
 		}
