@@ -79,7 +79,8 @@ cell_programs += {
 # Shims have no sanitizers: they are loaded into programs that have none, or their own, first.
 # stall_shim slows the disks of lib/gray.py; docs/testing.md says how to find races with it.
 foreach name, folder : {'clock_shim': 'programs', 'peer_name_shim': 'security',
-    'rename_shim': 'fencing/files', 'shelf_shim': 'storage', 'stall_shim': 'programs'}
+    'no_sync_shim': 'storage/power', 'rename_shim': 'fencing/files', 'shelf_shim': 'storage',
+    'stall_shim': 'programs'}
   cell_programs += {name: shared_library(name, folder / name + '.c',
     override_options: ['b_sanitize=none'])}
 endforeach
@@ -187,6 +188,7 @@ cell_tests = [
   ['forks',            'cell',    300, 'forks'],
   ['full_cell',        'cell',    400, 'holder', 'full_cell writers follows_quorum unread_responses'],
   ['health',           'cell',    300, 'stall_shim'],
+  ['power_cuts',       'nightly', 1800, 'fence_counter no_sync_shim'],
   ['process_one',      'cell',    180, ''],
   ['stop_wait',        'cell',    300, 'release stall_shim'],
   ['quorum',           'cell',    400, 'stall_shim'],
