@@ -23,10 +23,10 @@ Client = collections.namedtuple(
     "Client", "command sleeps_itself dies_when_exhausted small_heap", defaults=[False, False, None])
 
 
-def link_again(top, target, output, parts=("libchubby/",)):
+def link_again(top, target, output, parts=("libchubby/",), objects=()):
     """Links a target again, with the C files that differ in the copy ahead of the built ones."""
     build = os.path.dirname(os.path.realpath(f"{BUILD}/libchubby"))
-    objects = []
+    objects = list(objects)
     with open(f"{build}/compile_commands.json", encoding="utf-8") as f:
         for unit in json.load(f):
             file = os.path.relpath(os.path.join(build, unit["file"]), TOP)

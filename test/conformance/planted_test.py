@@ -2,6 +2,7 @@
 
   --client NAME   only the bugs of this client
 """
+import glob
 import os
 import re
 import shutil
@@ -52,16 +53,28 @@ def patch_jar(top, file):
         f.write(java.digest(top))
 
 
+def scripts_of(top):
+    """Compiles the fences of the databases, which the tool contains."""
+    scripts = [*glob.glob(f"{top}/deploy/fencing/*.sql"), f"{top}/deploy/fencing/redis.lua"]
+    subprocess.run([sys.executable, f"{top}/cli/fence/fence_scripts.py", "scripts.c", *scripts],
+                   cwd=top, check=True)
+    with open(f"{top}/scripts.c", encoding="ascii") as f:  # Its header is not needed.
+        subprocess.run(["cc", "-fPIC", "-c", "-o", "scripts.o", "-xc", "-"], cwd=top, text=True,
+                       input="".join(line for line in f if line[0] != "#"), check=True)
+    return f"{top}/scripts.o"
+
+
 def build_of(top, file):
     """Returns a directory like the build, in which the tool and the library have the bug."""
-    if not file.endswith(".c"):
+    if not file.endswith((".c", ".sql", ".lua")):
         return BUILD
     for part in "", "/cli", "/libchubby":
         os.mkdir(f"{top}/build{part}")
         for name in os.listdir(BUILD + part):
             if name not in ("cli", "libchubby", "chubby") and not name.startswith("libchubby.so"):
                 os.symlink(f"{BUILD}{part}/{name}", f"{top}/build{part}/{name}")
-    link_again(top, "cli/chubby", f"{top}/build/cli/chubby", ("cli/", "libchubby/"))
+    link_again(top, "cli/chubby", f"{top}/build/cli/chubby", ("cli/", "libchubby/"),
+               [] if file.endswith(".c") else [scripts_of(top)])
     link_again(top, "libchubby/libchubby.so", f"{top}/build/libchubby/libchubby.so.0")
     os.symlink("libchubby.so.0", f"{top}/build/libchubby/libchubby.so")
     return f"{top}/build"
@@ -77,6 +90,7 @@ def file_of(finder):
 
 def assert_found(client, finder, file, test, old, new):
     with tempfile.TemporaryDirectory() as room:
+        os.chmod(room, 0o755)  # PostgreSQL runs as another user.
         copy_with(top := f"{room}/source", file, old, new)
         # A bound on a time could fail by chance, and would hide that the bug was missed.
         env = dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0", CHUBBY_TEST_RELEASE="0")

@@ -1,5 +1,7 @@
 """The client for Go, apart from the conformance suite and the tests of shards."""
 import contextlib
+import functools
+import json
 import os
 import re
 import shutil
@@ -19,6 +21,7 @@ import fences  # noqa: E402
 
 STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2"
 CROWD = "TestCrowdFailsOverWithoutHandshakes"
+ONLY = cases.option("only", "")  # a pattern that selects among the module's tests
 NEWEST_GRPC = "google.golang.org/grpc@v1.85.0"
 
 
@@ -163,7 +166,7 @@ def own_tests():
     """the module's tests pass on real cells, under the race detector"""
     go.driver()
     said = go.run("go", "test", "-count=1", "-vet=off", "-v", "-parallel=4", "-skip", CROWD,
-                  "./...")
+                  "-run", ONLY, "./...")
     print(*re.findall(r"\d+ locks take.*", said))
 
 
@@ -195,6 +198,24 @@ def sockets():
                 said = c.chubby("who", "--json", "/ls/local/job").stdout
                 names += re.findall(r'"principal": *"(.*?)"', said)
         assert len(names) == 3 and names[0] != names[1] == names[2], names
+
+
+@case
+def lock_delay():
+    """the cell learns the lock-delay of a lock and of a shard, and the default is 15 seconds"""
+    def delays_ms(path):
+        who = json.loads(c.chubby("who", "--json", path, check=False).stdout or "{}")
+        return [holder["lock_delay_ms"] for holder in who.get("holders", [])]
+
+    with cells.Cell(replicas=1) as c:
+        open(c.path("log"), "wb").close()  # The worker of the shard reports there.
+        for words, path, expected_ms in (
+                ([*go.build("holder"), "/ls/local/job"], "/ls/local/job", 15000),
+                ([*go.driver(), "/ls/local/group", "1", "a", "60", "7.5"],
+                 "/ls/local/group/shard-0", 7500)):
+            subprocess.Popen(words, env=c.env, cwd=c.path(""), stdout=subprocess.DEVNULL)
+            found = cells.wait_for(f"a holder of {path}", functools.partial(delays_ms, path))
+            assert found == [expected_ms], found
 
 
 @case

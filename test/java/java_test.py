@@ -3,6 +3,7 @@
 The conformance suite and the tests of shards have a row for it too.
 """
 import contextlib
+import json
 import os
 import re
 import subprocess
@@ -17,6 +18,7 @@ sys.path.insert(0, f"{cells.TOP}/test/cell/fencing")
 from fences import install_older, storages  # noqa: E402
 
 SOURCES = f"{cells.TOP}/libchubby/java"
+ONLY = cases.option("only", "")  # one JUnit test, as CLASS#METHOD
 START_S = 3 * cases.HANG_S  # A JVM needs long to start on a busy machine.
 
 
@@ -77,9 +79,11 @@ def run(words, **how):
 
 def junit(module):
     env = {name: value for name, value in os.environ.items() if not name.startswith("CHUBBY_")}
+    selection = (["--select-method", f"chubby.{ONLY}"] if ONLY else
+                 ["--scan-class-path", java.class_path(module)[0]])
     said = run([*java.command("org.junit.platform.console.ConsoleLauncher", module), "execute",
                 "--fail-if-no-tests", "--disable-banner", "--disable-ansi-colors",
-                "--details-theme=ascii", "--scan-class-path", java.class_path(module)[0]],
+                "--details-theme=ascii", *selection],
                cwd=f"{SOURCES}/{module}", env=dict(env, CHUBBYD=cells.CHUBBYD, CHUBBY=cells.CHUBBY,
                                                    CHUBBY_CELLS="", LC_ALL="C.UTF-8"))
     print(*re.findall(r"bytes for .*|\d+ tests successful", said), sep="\n")
@@ -96,6 +100,23 @@ def client():
 def shedlock():
     """the tests of the provider for ShedLock pass"""
     junit("shedlock")
+
+
+@case
+def lock_delay():
+    """the cell learns the lock-delay that the application has chosen"""
+    def delays_ms():
+        r = c.chubby("who", "--json", "/ls/local/group/shard-0", check=False)
+        holders = json.loads(r.stdout or "{}").get("holders", [])
+        return [holder["lock_delay_ms"] for holder in holders]
+
+    worker = java.command("chubby.programs.ShardWorker")
+    with cells.Cell(1) as c:
+        open(c.path("log"), "wb").close()  # The worker reports there.
+        subprocess.Popen([*worker, cells.CHUBBY, "/ls/local/group", "1", "a", "60", "7.5"],
+                         env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)), cwd=c.path(""))
+        found = cells.wait_for("a holder", delays_ms, START_S)
+        assert found == [7500], found
 
 
 @case
