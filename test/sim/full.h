@@ -36,6 +36,7 @@
 #define APP_EPHEMERALS 8
 #define APP_NODES (APP_LOCKS + APP_COUNTERS + APP_EPHEMERALS)
 #define APP_PATH_BYTES 48
+#define APP_GRANTS_KNOWN 3
 
 /* ---- pipe.c --------------------------------------------------------------------------------- */
 
@@ -173,6 +174,7 @@ struct app_op {
 	uint8_t contents[8];
 	char path[APP_PATH_BYTES];
 	uint8_t sequencer[WIRE_SEQUENCER_MAX_BYTES];
+	struct grant guard; /* that its guard_sequencer names; all zero: it has none */
 };
 
 enum app_handle_state { APP_CLOSED, APP_OPENING, APP_OPEN, APP_CLOSING };
@@ -266,6 +268,15 @@ struct sim_late {
 	size_t size;
 };
 
+/* A grant that apps may name in a guard: see apps/guarded_writes.h. */
+struct known_grant {
+	struct grant grant;
+	uint64_t token; /* 0: there is none yet */
+	struct session_id session;
+	uint8_t sequencer[WIRE_SEQUENCER_MAX_BYTES];
+	size_t sequencer_size;
+};
+
 struct sim_apps {
 	struct sim_late late[LATE_MAX];
 	uint32_t late_count;
@@ -274,6 +285,7 @@ struct sim_apps {
 	struct sim_pipes pipes;
 	uint64_t floor; /* newest revision that any app was told */
 	struct sim_storage storage[APP_LOCKS];
+	struct known_grant latest_grants[APP_LOCKS][APP_GRANTS_KNOWN]; /* the newest first */
 	/* Locks that a multi took have the default lock-delay, which may last to the end of the
 	 * run. This is when the last such lock-delay of the lock ended; TIME_NEVER while it
 	 * runs. */
@@ -343,6 +355,8 @@ bool sim_is_visitors_node(const struct cell *c, uint64_t instance);
 struct app_op *sim_app_ask(struct sim_app *a, uint32_t node, enum app_verb verb);
 /* Returns the app's next call, filled in; NULL: it does nothing. */
 struct app_op *sim_app_choose(struct world *w, struct sim_app *a);
+/* Returns the next step of adding one to a counter: a read, or the write. */
+struct app_op *sim_app_count(struct sim_app *a, uint32_t node);
 /* Returns whether the app believes that it holds the lock, by the answers alone. */
 bool sim_app_holds(const struct sim_app *a, uint32_t node);
 void sim_app_done(struct world *w, struct sim_app *a, struct app_op *op, const struct reply *r);
@@ -360,6 +374,10 @@ bool sim_is_unexpected(enum error e);
 struct app_op *sim_app_multi(struct world *w, struct sim_app *a);
 /* Returns a multi that acquires all of these locks, or none. */
 struct app_op *sim_app_take(struct sim_app *a, const uint32_t *nodes, uint32_t count);
+/* Returns a multi with a condition on the lock's path. It adds one to the counter, if the app has
+ * read that. */
+struct app_op *sim_app_count_if(struct sim_app *a, uint32_t counter, uint32_t lock,
+				enum multi_kind guard, uint64_t number);
 /* app_multi_done.c: applies what the answer means, and checks that it tells the truth. */
 void sim_app_multi_done(struct world *w, struct sim_app *a, struct app_op *op,
 			const struct reply *r);

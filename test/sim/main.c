@@ -269,13 +269,16 @@ static bool run_restored(const struct arguments *a, struct world *over, uint64_t
 	if (over->undetectable > 0 || !sim_origin_make(over, &origin))
 		return true;
 	/* Only daemon/master ends the wait of a restored cell. */
-	o.profile = sim_profile_find(origin.wait_ms > 0 ? "crash" : "bare");
+	if (!o.profile->restores_twice)
+		o.profile = sim_profile_find(origin.wait_ms > 0 ? "crash" : "bare");
 	o.clients = CLIENTS_DEFAULT;
 	o.until_ns = origin.wait_ms > 0 ? RESTORED_WAITING_UNTIL_NS : RESTORED_UNTIL_NS;
 	o.origin = &origin;
 	w = mem_zalloc(sizeof(*w));
 	passed = run_world(w, &o, seed, t) && verdict(over, seed);
 	t->restored++;
+	sim_backup_pass_on(over, w);
+	passed = passed && run_restored(a, w, seed, t);
 	sim_world_release(w);
 	free(w);
 	sim_origin_release(&origin);
@@ -306,8 +309,9 @@ static int usage(void)
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
 		"          replace rollback spoilt unreached transfer gateways guests\n"
 		"          gray gray-chaos overload neighbours claims claims-chaos deaths lines\n"
-		"          keys capacity starved crowd fleet fleet-restart fleet-outage\n"
+		"          keys capacity starved crowd fleet fleet-restart fleet-outage stale\n"
 		"          of the cell alone: bare calm liar busy wild power restore\n"
+		"          restore-twice limits\n"
 		"--until is at least 20s.\n"
 		"With --mutant, status 0 means that the bug was caught.\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {

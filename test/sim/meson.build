@@ -5,7 +5,7 @@ sim_sources = []
 foreach folder, names : {
   'world': ['clock', 'disk', 'disk_damage', 'distance', 'faults', 'host', 'host_life', 'host_serve',
     'mutant', 'net', 'pipe', 'profile', 'queue', 'racing', 'restored', 'server', 'snapshot', 'unreached',
-    'rollback', 'work', 'world', 'wrong_state'],
+    'rollback', 'tiny_limits', 'work', 'world', 'wrong_state'],
   'gray': ['bounds', 'bystander', 'faults', 'neighbour'],
   'fleet': ['fleet'],
   'capacity': ['apps', 'checks'],
@@ -13,12 +13,12 @@ foreach folder, names : {
   'lines': ['apps', 'checks'],
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
-    'client_calls', 'locker', 'pruner', 'reaper', 'visitors', 'watcher'],
+    'client_calls', 'guarded_writes', 'locker', 'pruner', 'reaper', 'visitors', 'watcher'],
   'gateways': ['answers', 'client', 'connection', 'gateway', 'guarded',
     'guests', 'jute', 'neighbours', 'past', 'requests'],
   'checks': ['app_check', 'app_history', 'app_judge', 'app_order', 'cache_check', 'cache_waits',
-    'checker', 'checker_circles', 'checker_clock', 'checker_horizon', 'checker_memory',
-    'checker_model', 'checker_multi', 'checker_past', 'locker_check', 'watcher_check',
+    'checker', 'checker_circles', 'checker_clock', 'checker_ends', 'checker_horizon',
+    'checker_memory', 'checker_model', 'checker_multi', 'checker_past', 'locker_check', 'watcher_check',
     'watcher_numbers'],
   'scenario': ['scenario', 'scenario_app', 'scenario_cache', 'scenario_host', 'scenario_members',
     'scenario_slow', 'scenario_watch', 'scenario_words'],
@@ -27,8 +27,9 @@ foreach folder, names : {
     sim_sources += files(folder / name + '.c')
   endforeach
 endforeach
-# The applications' own parts of the cache and of claims have planted bugs, like the libraries.
-sim_driver = files('apps/cache_copies.c', 'claims/jobs.c')
+# The applications' own parts of the cache and of claims have planted bugs, like the libraries. So has
+# the one pure file of the store that the simulator uses.
+sim_driver = files('apps/cache_copies.c', 'claims/jobs.c', '../../daemon/store/backup/successor.c')
 sim_deps = [base_dep, engine_dep, race_dep, session_dep, zookeeper_dep, lin_dep]
 sim_exe = executable('sim', sim_main, sim_sources, sim_driver,
   include_directories: [lib_inc, daemon_inc], dependencies: sim_deps)
@@ -57,7 +58,8 @@ test('sim-chaos', sim_exe, args: ['--seeds', sanitized ? '1..10' : '1..40', '--p
 test('sim-crowd', sim_exe, args: ['--seeds', sanitized ? '1..1' : '1..4', '--profile', 'crowd'],
   suite: ['sim', 'slow', 'nightly'], timeout: 600, priority: 1)
 foreach profile : ['bare', 'replace', 'calm', 'crash', 'lossy', 'liar', 'power', 'rot', 'busy', 'wild', 'failover',
-    'partial', 'spoilt', 'unreached', 'sessions', 'transfer', 'gateways', 'guests']
+    'partial', 'spoilt', 'unreached', 'sessions', 'transfer', 'gateways', 'guests', 'stale',
+    'limits', 'restore-twice']
   test('sim-' + profile, sim_exe, args: ['--seeds', sanitized ? '1..4' : '1..8', '--profile', profile],
     suite: 'sim', timeout: 120)
 endforeach
@@ -153,7 +155,8 @@ test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [s
 # The timeouts leave room to search for detections that a change has moved to other seeds.
 if not sanitized
   test('sim-mutants-some', find_program('mutants'), suite: ['sim', 'slow'], timeout: 900,
-    args: [sim_mutants_exe, 'scenarios', 'bare', 'claims', 'lines', 'restore', 'fleet-dropped'])
+    args: [sim_mutants_exe, 'scenarios', 'bare', 'claims', 'lines', 'restore', 'fleet-dropped',
+      'stale', 'limits', 'restore-twice'])
   test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe],
     suite: ['sim', 'slow', 'nightly'], timeout: 3000, priority: 1)
 endif

@@ -108,6 +108,9 @@ struct sim_profile {
 	bool reaper;            /* crashed apps are reported dead: reaper.h */
 	bool fills;             /* a writer keeps the cell full: capacity.h */
 	bool restores;          /* each seed is restored, and then waits: restored.h */
+	bool restores_twice;    /* from the newer of two backups, then from the older: restored.h */
+	bool guarded_writes;    /* also under locks that are lost: guarded_writes.h */
+	bool tiny_limits;       /* tiny_limits.h */
 	bool trims;
 	bool rolls_all_back; /* rollback.h */
 	bool full;           /* daemon/master and libchubby's session core as well: full.h */
@@ -398,6 +401,8 @@ void sim_serve_request(struct host *h, const struct sim_request *r);
 void sim_serve_applied(struct host *h, const struct entry *e, const struct outcome *o);
 void sim_serve_deposed(struct host *h);
 void sim_serve_timers(struct host *h);
+/* Proposes an entry of the master itself, bound to its epoch. */
+void sim_serve_propose(struct host *h, struct entry *e);
 /* mutant.c: changes passing messages, as the planted bug wants it. */
 void sim_mutate_sent(struct host *h, struct paxos_message *m);
 void sim_mutate_received(struct host *h, uint32_t source, struct paxos_message *m);
@@ -524,6 +529,7 @@ struct world {
 	struct host hosts[MEMBERS_MAX];
 	struct sim_members *members; /* owned; members.h */
 	struct sim_state backup;     /* slot 0: no backup was taken */
+	struct sim_state older_backup;
 	struct sim_net net;
 	struct sim_client clients[SIM_CLIENTS_MAX];
 	uint64_t attempts;

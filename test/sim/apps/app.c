@@ -1,5 +1,6 @@
 /* Apps: do what libchubby's thread does around the session core, with simulated time and pipes. */
 #include "apps/cacher.h"
+#include "apps/guarded_writes.h"
 #include "apps/locker.h"
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
@@ -80,6 +81,7 @@ static void done(struct world *w, struct sim_app *a, struct app_op *op, const st
 	w->apps->answered++;
 	if (r->error == ERROR_OK)
 		sim_check_reply(w, a, op, r);
+	sim_guarded_check(w, a, op, r);
 	sim_history_replied(w, a, op, r);
 	sim_scenario_answered(w, a, op, r);
 	sim_app_done(w, a, op, r);

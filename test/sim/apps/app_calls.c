@@ -1,5 +1,5 @@
 /* Chooses what an app's next call asks, and applies what the answer tells it. */
-#include "full.h"
+#include "apps/guarded_writes.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -184,7 +184,7 @@ static struct app_op *choose_lock(struct world *w, struct sim_app *a, uint32_t n
 	}
 }
 
-static struct app_op *choose_counter(struct sim_app *a, uint32_t node)
+struct app_op *sim_app_count(struct sim_app *a, uint32_t node)
 {
 	struct app_handle *h = &a->handles[node];
 	struct app_op *op;
@@ -230,6 +230,9 @@ struct app_op *sim_app_choose(struct world *w, struct sim_app *a)
 				return ask_close(a, node);
 		return NULL;
 	}
+	op = sim_guarded_choose(w, a);
+	if (op != NULL)
+		return op;
 	if (rng_chance(&w->client_rng, w->options->profile->multi_ppm)) {
 		op = sim_app_multi(w, a);
 		if (op != NULL)
@@ -246,7 +249,7 @@ struct app_op *sim_app_choose(struct world *w, struct sim_app *a)
 	case 'l':
 		return choose_lock(w, a, node);
 	case 'c':
-		return choose_counter(a, node);
+		return sim_app_count(a, node);
 	default:
 		return h->dead || rng_chance(&w->client_rng, 600000)
 			       ? ask_close(a, node)
@@ -323,6 +326,7 @@ void sim_app_granted(struct world *w, struct sim_app *a, struct app_handle *h,
 	h->mode = g->mode;
 	h->fencing_token = g->fencing_token;
 	memcpy(h->sequencer, g->sequencer.data, g->sequencer.size);
+	sim_guard_remember(w, a, (uint32_t)(h - a->handles), g);
 }
 
 /* Handles the answer to a call that may have ended the hold. */

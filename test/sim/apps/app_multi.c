@@ -99,6 +99,25 @@ static void count_up(struct sim_app *a, struct app_op *op, uint32_t node)
 	p->number = h->counter_generation;
 }
 
+struct app_op *sim_app_count_if(struct sim_app *a, uint32_t counter, uint32_t lock,
+				enum multi_kind guard, uint64_t number)
+{
+	struct app_op *op = multi_new(a, counter);
+	struct wire_multi_op *p;
+
+	if (op == NULL)
+		return NULL;
+	/* The guard counts as a part on the counter, since it does not use the lock's handle. */
+	p = part(a, op, counter, guard);
+	snprintf(op->parts[0].path, APP_PATH_BYTES, "/ls/sim/l%u", lock);
+	p->path = bytes_of_text(op->parts[0].path);
+	p->handle = BYTES_NONE;
+	p->number = number;
+	if (a->handles[counter].counter_read)
+		count_up(a, op, counter);
+	return op;
+}
+
 /* ---- what there is to do -------------------------------------------------------------------- */
 
 /* Returns the first usable lock, from a random one on, that is held, or not; APP_NODES: none. */

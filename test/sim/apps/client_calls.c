@@ -1,5 +1,5 @@
 /* Chooses what a client's next call asks, and applies what the answer tells it. */
-#include "sim.h"
+#include "world/tiny_limits.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -154,6 +154,7 @@ void sim_call_choose(struct world *w, struct sim_client *c, uint32_t lane)
 	} else if (lane == LANE_LOCKS && sim_client_idle(c)) {
 		r->entry.kind = ENTRY_SESSION_CREATE;
 		r->entry.session_create.lease_ns = 12 * NS_PER_S;
+		r->entry.session_create.principal = sim_tiny_limits_principal(w, c->index);
 		l->goal = GOAL_SESSION;
 	}
 }
@@ -218,7 +219,8 @@ static void file_done(struct sim_client *c, enum sim_goal goal, const struct sim
 static void counter_done(struct sim_client *c, enum sim_goal goal, const struct sim_reply *r)
 {
 	if (goal == GOAL_COUNTER_OPEN)
-		c->counter_instance[c->counter] = r->result.instance;
+		c->counter_instance[c->counter] = r->result.error == ERROR_OK ? r->result.instance
+									      : 0;
 	if (goal == GOAL_COUNTER_READ && r->error == ERROR_OK) {
 		c->counter_read = true;
 		c->counter_value = r->counter;

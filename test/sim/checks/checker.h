@@ -75,6 +75,7 @@ struct sim_grant {
 	struct revision token;
 	enum lock_mode mode;
 	uint64_t applied; /* revision of the whole entry: a multi may have taken several */
+	uint64_t ended;   /* likewise, of the entry that ended the hold; 0: it is held */
 };
 /* Look up a grant, or a counter at a revision (below); false: the canon has none. */
 bool sim_checker_grant(const struct checker *k, const struct grant *g, struct sim_grant *ret_grant);

@@ -46,7 +46,7 @@ static void grant_note(struct model *m, const struct grant *grant, const struct 
 	HASH_ADD(hh, m->grants, key, sizeof(g->key), g);
 }
 
-bool sim_model_grant(const struct model *m, const struct grant *g, struct sim_grant *ret_grant)
+static struct model_grant *grant_find(const struct model *m, const struct grant *g)
 {
 	struct model_grant key, *found;
 
@@ -54,6 +54,13 @@ bool sim_model_grant(const struct model *m, const struct grant *g, struct sim_gr
 	key.key.revision = g->revision.n;
 	key.key.index = g->index;
 	HASH_FIND(hh, m->grants, &key.key, sizeof(key.key), found);
+	return found;
+}
+
+bool sim_model_grant(const struct model *m, const struct grant *g, struct sim_grant *ret_grant)
+{
+	const struct model_grant *found = grant_find(m, g);
+
 	if (found == NULL)
 		return false;
 	*ret_grant = found->grant;
@@ -218,6 +225,7 @@ void model_granted(struct world *w, struct model *m, const struct cell *c, struc
 		   const struct grant *grant, const struct sim_grant *what)
 {
 	bool joins = l->held > 0 && l->mode == LOCK_SHARED && what->mode == LOCK_SHARED;
+	const struct lock_holder *holder = cell_holder(c, l->instance, what->session, what->handle);
 	struct sim_grant noted = *what;
 
 	if (cell_session(c, what->session) == NULL || cell_session(c, what->session)->ended)
@@ -241,6 +249,9 @@ void model_granted(struct world *w, struct model *m, const struct cell *c, struc
 	l->holders[l->held++] = (struct model_party){.session = what->session,
 						     .handle = what->handle,
 						     .grant = *grant,
+						     .delay_ns = holder != NULL
+									 ? holder->lock_delay_ns
+									 : 0,
 						     .mode = what->mode};
 	l->mode = what->mode;
 	l->last_token = what->token.n;
@@ -248,8 +259,10 @@ void model_granted(struct world *w, struct model *m, const struct cell *c, struc
 	grant_note(m, grant, &noted);
 }
 
-static void hold_ended(struct world *w, struct model_lock *l, const struct grant *grant)
+static void hold_ended(struct world *w, struct model *m, const struct cell *c, struct model_lock *l,
+		       const struct grant *grant)
 {
+	struct model_grant *noted = grant_find(m, grant);
 	uint32_t i = 0;
 
 	while (i < l->held && (l->holders[i].grant.revision.n != grant->revision.n ||
@@ -260,6 +273,8 @@ static void hold_ended(struct world *w, struct model_lock *l, const struct grant
 		return;
 	}
 	l->holders[i] = l->holders[--l->held];
+	if (noted != NULL)
+		noted->grant.ended = cell_meta(c)->revision.n;
 }
 
 uint32_t model_first_present(const struct model_lock *l)
@@ -322,7 +337,7 @@ static void acquired(struct world *w, struct model *m, const struct cell *c, con
 				 (unsigned long long)l->instance);
 		model_granted(w, m, c, l, &r->grant,
 			      &(struct sim_grant){e->session, e->acquire.handle, l->instance,
-						  r->token, e->acquire.mode, 0});
+						  r->token, e->acquire.mode, 0, 0});
 	} else if (r->ticket.n != 0) {
 		if (l->held == 0 && l->delayed_after == LOCK_FREE &&
 		    model_first_present(l) == l->waiting &&
@@ -377,7 +392,7 @@ void model_effect(struct world *w, struct model *m, const struct cell *c, const 
 		return;
 	switch (f->kind) {
 	case EFFECT_HOLD_ENDED:
-		hold_ended(w, l, &f->grant);
+		hold_ended(w, m, c, l, &f->grant);
 		if (f->ticket.n != 0)
 			requeued(l, f);
 		break;
@@ -385,7 +400,7 @@ void model_effect(struct world *w, struct model *m, const struct cell *c, const 
 		waiter_left(w, l, f, true);
 		model_granted(w, m, c, l, &f->grant,
 			      &(struct sim_grant){f->session, f->handle, f->instance, f->token,
-						  f->mode, 0});
+						  f->mode, 0, 0});
 		break;
 	case EFFECT_WAIT_ENDED:
 		waiter_left(w, l, f, false);
@@ -504,6 +519,7 @@ void sim_model_apply(struct world *w, struct model *m, const struct cell *c, con
 			sim_fail(w, "a repeated command has effects");
 		return;
 	}
+	model_ends_check(w, m, c, e, o);
 	if (e->kind == ENTRY_MULTI && (is_of_a_watcher(e) || is_of_a_cacher(e->multi.ops[0].path)))
 		return;
 	if (e->kind == ENTRY_MULTI) {

@@ -14,6 +14,7 @@ struct model_party {
 	struct session_id session;
 	struct handle_id handle;
 	struct grant grant; /* of a holder */
+	int64_t delay_ns;   /* likewise */
 	uint64_t ticket;    /* of a waiter */
 	bool is_absent;
 	enum lock_mode mode;
@@ -68,8 +69,9 @@ struct model {
 		uint64_t number;
 		int64_t ended_unix_ms;
 	} latest[SIM_LOCKS][2];
-	struct model_grant *grants; /* owned */
-	struct model_gone *gone;    /* owned; nodes that were deleted */
+	uint64_t first_ended[SIM_LOCKS]; /* the revision at which an early hold ended; 0: none */
+	struct model_grant *grants;      /* owned */
+	struct model_gone *gone;         /* owned; nodes that were deleted */
 };
 
 struct model_lock *model_lock_find(struct model *m, uint64_t instance);
@@ -93,6 +95,13 @@ void model_circle_check(struct world *w, const struct model *m, const struct mod
 
 /* checker_past.c: checks the cell's history of locks after an entry. */
 void model_past_check(struct world *w, struct model *m, const struct cell *c, const struct entry *e,
+		      const struct outcome *o);
+/* Returns how the hold of that effect has ended. */
+enum hold_end model_hold_end(const struct cell *c, const struct entry *e, const struct outcome *o,
+			     const struct effect *f);
+
+/* checker_ends.c: checks the holds that an entry ends, before the model has noted it. */
+void model_ends_check(struct world *w, struct model *m, const struct cell *c, const struct entry *e,
 		      const struct outcome *o);
 
 /* checker_multi.c */

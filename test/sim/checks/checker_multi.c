@@ -191,7 +191,7 @@ static void acquired(struct world *w, struct model *m, const struct cell *c, con
 			 (unsigned long long)op->instance);
 	model_granted(w, m, c, l, &h->grant,
 		      &(struct sim_grant){e->session, op->handle, l->instance, n->lock->period,
-					  op->mode, 0});
+					  op->mode, 0, 0});
 }
 
 void model_multi(struct world *w, struct model *m, const struct cell *c, const struct entry *e,

@@ -1,7 +1,8 @@
 /*
  * The rule for the history of locks: it has each hold that an entry ends, once, with its true end
  * and its holder's report, and no other hold. It keeps the latest failure and the latest normal
- * hold of each lock until they are too old. No hold begins on a node that the same entry deletes.
+ * hold of each lock until they are too old. It does not claim to be complete once it has
+ * discarded a hold. No hold begins on a node that the same entry deletes.
  */
 #include "checks/checker_model.h"
 
@@ -19,9 +20,11 @@ static enum session_end_reason end_reason(const struct cell *c, const struct out
 	return cell_session(c, id) != NULL ? cell_session(c, id)->end_reason : 0;
 }
 
-static enum hold_end true_end(const struct entry *e, const struct effect *f,
-			      enum session_end_reason reason)
+enum hold_end model_hold_end(const struct cell *c, const struct entry *e, const struct outcome *o,
+			     const struct effect *f)
 {
+	enum session_end_reason reason = end_reason(c, o, f->session);
+
 	if (f->error == ERROR_HANDLE_STALE)
 		return HOLD_NODE_DELETED;
 	if (e->kind == ENTRY_REVOKE)
@@ -82,8 +85,7 @@ static void holds_check(struct world *w, const struct model *m, const struct cel
 
 		if (f->kind != EFFECT_HOLD_ENDED || !bytes_equal(path_of(c, o, f->instance), path))
 			continue;
-		while (k < noted &&
-		       !tells(&holds[k], f, true_end(e, f, end_reason(c, o, f->session))))
+		while (k < noted && !tells(&holds[k], f, model_hold_end(c, e, o, f)))
 			k++;
 		if (k == noted)
 			sim_fail(w, "the history does not tell how the hold of session %llu ended",
@@ -106,8 +108,13 @@ static void retention_check(struct world *w, struct model_latest latest[2], cons
 	struct past_hold holds[LOOKED_AT];
 	struct model_latest found[2] = {0};
 
-	/* Only the shortened history of a scenario discards holds, and it fits into `holds`. */
+	/* Only a shortened history discards holds, and it fits into `holds`. */
 	if (cell_history_limits(c).holds + HISTORY_PAGE_HOLDS_MAX > LOOKED_AT)
+		return;
+	/* Lack of space may remove any normal hold, and so may a clock that jumps past its age. */
+	if (cell_history_limits(c).size_bytes != HISTORY_SIZE_DEFAULT_BYTES ||
+	    cell_history_limits(c).age_ms != HISTORY_AGE_DEFAULT_MS ||
+	    cell_space(c).capacity_bytes != 0)
 		return;
 	for (uint32_t i = cell_history_find(c, &q, LOOKED_AT, holds); i-- > 0;)
 		found[hold_is_normal(&holds[i])] = (struct model_latest){holds[i].number,
@@ -120,6 +127,25 @@ static void retention_check(struct world *w, struct model_latest latest[2], cons
 				 is_normal ? "normal" : "abnormal");
 		latest[is_normal] = found[is_normal];
 	}
+}
+
+static void completeness_check(struct world *w, uint64_t *first_ended, const struct cell *c,
+			       struct bytes path)
+{
+	const struct history_query q = {.path = path,
+					.before = UINT64_MAX,
+					.ended_before = {*first_ended != 0 ? *first_ended + 1
+									   : UINT64_MAX},
+					.since_unix_ms = INT64_MIN,
+					.until_unix_ms = INT64_MAX};
+	struct past_hold hold;
+	const bool is_found = cell_history_find(c, &q, 1, &hold) > 0;
+
+	if (is_found && *first_ended == 0)
+		*first_ended = hold.ended.n;
+	if (!is_found && *first_ended != 0 && cell_history_complete_after(c, path) == 0)
+		sim_fail(w, "the history of %.*s has discarded holds, and claims to be complete",
+			 (int)path.size, (const char *)path.data);
 }
 
 static void grants_check(struct world *w, const struct cell *c, const struct outcome *o)
@@ -150,6 +176,7 @@ void model_past_check(struct world *w, struct model *m, const struct cell *c, co
 
 		holds_check(w, m, c, e, o, (struct bytes){path, sizeof(path)});
 		retention_check(w, m->latest[i], c, (struct bytes){path, sizeof(path)});
+		completeness_check(w, &m->first_ended[i], c, (struct bytes){path, sizeof(path)});
 	}
 	if (cell_meta(c)->format >= CELL_FORMAT_NO_LAST_GRANT)
 		grants_check(w, c, o);

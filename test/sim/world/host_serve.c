@@ -3,7 +3,7 @@
  * call that reaches a living process is answered once: by its result, by a refusal, or by "not
  * master" when the mastership ends.
  */
-#include "sim.h"
+#include "world/tiny_limits.h"
 
 #include <string.h>
 
@@ -161,7 +161,7 @@ void sim_serve_deposed(struct host *h)
 
 /* ---- timers --------------------------------------------------------------------------------- */
 
-static void timer_propose(struct host *h, struct entry *e)
+void sim_serve_propose(struct host *h, struct entry *e)
 {
 	e->guard_epoch = h->epoch;
 	e->origin_epoch = h->epoch;
@@ -185,7 +185,7 @@ static void end_lock_delays(struct host *h)
 		e.kind = ENTRY_LOCK_DELAY_END;
 		e.lock_delay_end.instance = n->instance;
 		e.lock_delay_end.began = n->lock->delay_began;
-		timer_propose(h, &e);
+		sim_serve_propose(h, &e);
 		if (!sim_host_serves(h))
 			return;
 	}
@@ -205,7 +205,7 @@ static void expire_session(struct host *h)
 	e.kind = ENTRY_SESSION_END;
 	e.session = s->id;
 	e.session_end.reason = SESSION_END_EXPIRED;
-	timer_propose(h, &e);
+	sim_serve_propose(h, &e);
 }
 
 void sim_serve_timers(struct host *h)
@@ -219,6 +219,7 @@ void sim_serve_timers(struct host *h)
 	if (sim_host_serves(h) && mean_ns > 0 && !w->calm &&
 	    rng_below(&w->host_rng, (uint64_t)mean_ns) < (uint64_t)next_ns)
 		expire_session(h);
+	sim_tiny_limits_act(h);
 	sim_push(w, &(struct sim_event){.at_ns = w->now_ns + next_ns,
 					.kind = EVENT_MASTER_TIMERS,
 					.target = h->index,

@@ -89,6 +89,31 @@ static const struct sim_profile profiles[] = {
 		.drift_ppm = DRIFT_PPM_DEFAULT, .trims = true, .restores = true,
 	},
 	{
+		/* Two backups are restored, the newer one first. */
+		.name = "restore-twice",
+		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,
+		.crash_mean_ns = 10 * NS_PER_S, .resign_mean_ns = 10 * NS_PER_S,
+		.drift_ppm = DRIFT_PPM_DEFAULT, .trims = true, .restores_twice = true,
+	},
+	{
+		/* Tiny replicated limits, among restarts and snapshots. */
+		.name = "limits",
+		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 8 * NS_PER_MS,
+		.crash_mean_ns = 3 * NS_PER_S, .cut_mean_ns = 10 * NS_PER_S,
+		.restart_others_mean_ns = 20 * NS_PER_S, .expire_mean_ns = 5 * NS_PER_S,
+		.drift_ppm = DRIFT_PPM_DEFAULT, .trims = true, .tiny_limits = true,
+	},
+	{
+		/* Guarded writes, also under locks that are lost. Slow disks widen the time between
+		 * the master's check of a guard and the cell's. */
+		.name = "stale",
+		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 40 * NS_PER_MS,
+		.crash_mean_ns = 15 * NS_PER_S, .pause_mean_ns = 15 * NS_PER_S,
+		.cut_mean_ns = 20 * NS_PER_S, .slow_disk_mean_ns = 8 * NS_PER_S,
+		.drift_ppm = DRIFT_PPM_DEFAULT, .trims = true,
+		.full = true, .reaper = true, .guarded_writes = true, .delete_ppm = 30000,
+	},
+	{
 		/* Offers of slots and jobs. Only masters fail, so offers must come on time. */
 		.name = "lines",
 		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,

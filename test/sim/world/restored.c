@@ -2,6 +2,7 @@
 #include "world/restored.h"
 
 #include "claims/claims.h"
+#include "store/store.h"
 #include "world/disk_damage.h"
 
 #define BACKUP_PPM 250000 /* share of the seeds with a backup */
@@ -40,8 +41,12 @@ static void take_at(struct world *w, int64_t at_ns)
 
 void sim_backup_schedule(struct world *w)
 {
-	if (w->options->origin == NULL &&
-	    (w->options->profile->restores || rng_chance(&w->backup_rng, BACKUP_PPM)))
+	const struct sim_profile *p = w->options->profile;
+
+	if (w->options->origin != NULL ||
+	    !(p->restores || p->restores_twice || rng_chance(&w->backup_rng, BACKUP_PPM)))
+		return;
+	for (int i = p->restores_twice ? 2 : 1; i > 0; i--)
 		take_at(w, rng_between(&w->backup_rng, NS_PER_S, w->options->until_ns - NS_PER_S));
 }
 
@@ -56,7 +61,14 @@ void sim_backup_take(struct world *w)
 	}
 	sim_trace(w, "r%u: its state of slot %llu is backed up", h->id.n,
 		  (unsigned long long)h->disk.state.slot.n);
+	w->older_backup = w->backup;
 	sim_state_copy(&w->backup, &h->disk.state);
+}
+
+void sim_backup_pass_on(struct world *former, struct world *restored)
+{
+	restored->backup = former->older_backup;
+	former->older_backup = (struct sim_state){0};
 }
 
 static uint64_t holder_count(const struct cell *c)
@@ -69,20 +81,75 @@ static uint64_t holder_count(const struct cell *c)
 	return count;
 }
 
-/* Makes a restored cell. Its numbers continue from the clock, which is ahead of the numbers of any
- * cell: daemon/store/backup/successor.c. */
-static void restored_begin(struct world *over, struct cell *c)
+/* The numbers continue from a clock that is ahead of the numbers of any cell. */
+static void succeed_simply(struct cell *c)
 {
 	const struct cell_meta *m = cell_meta(c);
 	struct cell_genesis genesis = genesis_of(ID_RESTORED);
-	int64_t now_s = m->wall_unix_ms / 1000 + 60;
-	const uint64_t holds = m->history.last_number + holder_count(c);
-	const bool has_history = m->format >= CELL_FORMAT_HISTORY;
-	const uint64_t claims = sim_claims_fingerprint(c);
+	const int64_t now_s = m->wall_unix_ms / 1000 + 60;
 
 	genesis.wall_unix_ms = now_s * 1000;
 	cell_become_successor(c, &genesis, (struct revision){(uint64_t)now_s << 20},
 			      (struct epoch){m->epoch.n + ((uint64_t)1 << 10)});
+}
+
+/* Returns the time of a restore, which no clock of the former cells has passed. */
+static int64_t restore_unix_ms(const struct world *over)
+{
+	const struct sim_origin *origin = over->options->origin;
+	int64_t latest_ms = origin != NULL ? origin->restored_unix_ms + over->now_ns / NS_PER_MS
+					   : 0;
+
+	for (uint32_t i = 0; i < over->host_count; i++)
+		latest_ms = time_later(latest_ms, over->hosts[i].wall_latest_ms);
+	return latest_ms;
+}
+
+static void succeed_as_chubbyd(struct world *over, struct cell *c)
+{
+	const struct cell_genesis genesis = genesis_of(ID_RESTORED);
+	const struct store_identity identity = {.cell_id_high = genesis.cell_id_high,
+						.cell_id_low = genesis.cell_id_low,
+						.cell_name = "sim",
+						.created_unix_ms = restore_unix_ms(over),
+						.format = genesis.format};
+	char *refusal = successor_begin(c, &identity, 0, 0);
+
+	if (refusal != NULL)
+		sim_fail(over, "a restore is refused: %s", refusal);
+	free(refusal);
+}
+
+/* Returns the number of locks that are in a lock-delay, or would be if their sessions ended. */
+static uint64_t delay_count(const struct cell *c)
+{
+	uint64_t count = 0;
+
+	for (const struct node *n = cell_locked_after(c, 0); n != NULL;
+	     n = cell_locked_after(c, n->instance)) {
+		bool has_delay = n->lock->delay_ns > 0;
+
+		for (uint32_t i = 0; i < n->lock->holder_count; i++)
+			has_delay = has_delay || lock_holder_at(n->lock, i)->lock_delay_ns > 0;
+		count += has_delay;
+	}
+	return count;
+}
+
+static void restored_begin(struct world *over, struct cell *c)
+{
+	const struct cell_meta *m = cell_meta(c);
+	const uint64_t delays = delay_count(c);
+	const uint64_t holds = m->history.last_number + holder_count(c);
+	const bool has_history = m->format >= CELL_FORMAT_HISTORY;
+	const uint64_t claims = sim_claims_fingerprint(c);
+
+	if (over->options->profile->restores_twice)
+		succeed_as_chubbyd(over, c);
+	else
+		succeed_simply(c);
+	if (delay_count(c) < delays)
+		sim_fail(over, "a restore frees a lock without its lock-delay");
 	if (sim_claims_fingerprint(c) != claims)
 		sim_fail(over, "C1: a restore changes a claim, or its remaining time");
 	if (has_history && m->history.last_number + cell_claim_count(c) != holds)
@@ -90,7 +157,8 @@ static void restored_begin(struct world *over, struct cell *c)
 	/* The first election would hide this, but it raises nothing in a cell of one replica. */
 	for (uint32_t i = 0; i < SIM_LOCKS; i++) {
 		if (sim_checker_last_token(over->checker, i) > m->revision.n)
-			sim_fail(over, "a restored cell begins below a token of the former one");
+			sim_fail(over, "a %s cell begins below a token of the former one",
+				 over->options->origin != NULL ? "second restored" : "restored");
 	}
 }
 
@@ -103,6 +171,7 @@ bool sim_origin_make(struct world *over, struct sim_origin *ret_origin)
 	sim_disk_init(&d);
 	sim_state_copy(&d.state, &over->backup);
 	ret_origin->cell = sim_disk_load(over, &d);
+	ret_origin->restored_unix_ms = restore_unix_ms(over);
 	restored_begin(over, ret_origin->cell);
 	if (over->options->profile->restores) {
 		ret_origin->wait_ms = WAIT_MS;

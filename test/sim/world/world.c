@@ -443,4 +443,5 @@ void sim_world_release(struct world *w)
 	sim_checker_free(w->checker);
 	sim_members_release(w);
 	sim_state_release(&w->backup);
+	sim_state_release(&w->older_backup);
 }
