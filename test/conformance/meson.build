@@ -83,7 +83,9 @@ foreach client, needs : conformance_clients
   all_needs += needs
   test('conformance-' + client + '-planted', python, suite: ['cell', 'nightly'], timeout: 1800,
     args: [cell_run, files('planted_test.py'), '--client', client], env: cell_env,
-    depends: [chubbyd_exe, chubby_exe, needs])
+    depends: [chubbyd_exe, chubby_exe, needs, cell_programs['fence_calls'],
+      cell_programs['hold_contract'], cell_programs['cache_library'], cell_programs['several'],
+      cell_programs['async'], cell_programs['told']])
 endforeach
 test('conformance-recipes', python, args: cell_run + files('recipes_test.py'), suite: 'cell',
   timeout: 900, priority: 150, env: cell_env, depends: all_needs)

@@ -18,6 +18,7 @@ from lib.cell import BUILD, TOP
 HERE = os.path.dirname(os.path.abspath(__file__))
 ONLY = option("client", "")
 QUOTED = []
+STATIC_PROGRAMS = "hold_contract", "cache_library"  # These contain the library.
 
 cases.side_by_side(option("at-once", 3))
 
@@ -68,14 +69,17 @@ def build_of(top, file):
     """Returns a directory like the build, in which the tool and the library have the bug."""
     if not file.endswith((".c", ".sql", ".lua")):
         return BUILD
-    for part in "", "/cli", "/libchubby":
+    own = "cli", "libchubby", "test", "cell", "chubby", *STATIC_PROGRAMS
+    for part in "", "/cli", "/libchubby", "/test", "/test/cell":
         os.mkdir(f"{top}/build{part}")
         for name in os.listdir(BUILD + part):
-            if name not in ("cli", "libchubby", "chubby") and not name.startswith("libchubby.so"):
+            if name not in own and not name.startswith("libchubby.so"):
                 os.symlink(f"{BUILD}{part}/{name}", f"{top}/build{part}/{name}")
     link_again(top, "cli/chubby", f"{top}/build/cli/chubby", ("cli/", "libchubby/"),
                [] if file.endswith(".c") else [scripts_of(top)])
     link_again(top, "libchubby/libchubby.so", f"{top}/build/libchubby/libchubby.so.0")
+    for name in STATIC_PROGRAMS:
+        link_again(top, f"test/cell/{name}", f"{top}/build/test/cell/{name}")
     os.symlink("libchubby.so.0", f"{top}/build/libchubby/libchubby.so")
     return f"{top}/build"
 
@@ -108,7 +112,7 @@ def assert_found(client, finder, file, test, old, new):
     if skipped := re.search(r"# SKIP (.*)", r.stdout):
         raise cases.Skipped(skipped[1])
     # A client that does not build, or does not start, proves nothing.
-    kinds = "AssertionError|scene.Unsafe|lib.cases.Late"
+    kinds = "AssertionError|scene.Unsafe|lib.cases.Late|storages.Refused"
     failure = re.search(rf"(?s), in {finder}\n.*# (({kinds})[^\n]*)", r.stdout)
     assert r.returncode == 1 and failure and "- ready" not in failure[1], r.stdout + r.stderr
     assert not re.search(r", in (build|maven)\n|build failed|\b0 tests found", r.stdout), r.stdout
