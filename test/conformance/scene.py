@@ -116,6 +116,8 @@ class Program:
 
 
 class Scene:
+    links = ()  # Subclasses with their own networks have none.
+
     def __init__(self, replicas, tls, lease_s, host="127.0.0.1", own_links=False, **cell):
         """With `own_links`, each connection has its own Links, as answers_delayed() needs."""
         self.lease_s, self.drivers = lease_s, []
@@ -238,7 +240,8 @@ class Scene:
     def mend(self):
         for relay in self.relays.values():
             relay.mend()
-        self.pass_all()
+        if self.links:
+            self.pass_all()
 
     @contextlib.contextmanager
     def without_master(self):
