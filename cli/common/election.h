@@ -1,4 +1,4 @@
-/* What `rm`, `leader` and `doctor` know of an election's nodes: docs/recipes/node-layouts.md. */
+/* Describes an election's nodes for `rm`, `leader` and `doctor`: docs/recipes/node-layouts.md. */
 #ifndef CHUBBY_CLI_ELECTION_H
 #define CHUBBY_CLI_ELECTION_H
 

@@ -106,7 +106,7 @@ struct chubby {
 	atomic_bool abandoned; /* by chubby_abandon() */
 	atomic_bool disconnecting;
 	int64_t close_within_ns; /* set before the last post; 0: the usual time */
-	/* What all remaining releases and the session's end report. The users_mutex guards these,
+	/* All remaining releases and the session's end send this. The users_mutex guards these,
 	 * and they are constant after the last post. */
 	bool has_report;
 	struct hold_report report;

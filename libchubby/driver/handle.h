@@ -9,7 +9,7 @@
 #include "driver/driver.h"
 #include "wire/path.h"
 
-/* What the application knows about a lease that has run out during its hold: see report.c. */
+/* Records whether the application knows that its lease has run out: see report.c. */
 enum lapse { LAPSE_NONE, LAPSE_SEEN, LAPSE_FINAL };
 
 struct chubby_handle {
