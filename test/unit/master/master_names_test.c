@@ -317,8 +317,8 @@ static void handles_in_a_multi(void **state)
 	world_free(&w);
 }
 
-/* Property: a sequencer is this cell's, of this lock's present generation, or not valid; what ends
- * a session or a handle does not look at it. */
+/* Property: a sequencer names this cell, its lock's path and the present generation, or is not
+ * valid; what ends a session or a handle does not look at it. */
 static void forged_sequencers(void **state)
 {
 	struct request check = {.kind = MESSAGE_CHECK_SEQUENCER}, close = {.kind = MESSAGE_CLOSE};
@@ -326,7 +326,7 @@ static void forged_sequencers(void **state)
 	struct sequencer q;
 	struct world w;
 	struct buffer text;
-	char path[] = "/ls/local/x", elsewhere[] = "/ls/other/x";
+	char path[] = "/ls/local/x", elsewhere[] = "/ls/other/x", beside[] = "/ls/local/y";
 
 	(void)state;
 	world_new(&w);
@@ -335,10 +335,10 @@ static void forged_sequencers(void **state)
 	close.handle = world_open(&w, r.session, path, 1);
 	struct answer *a = world_answer(&w, world_acquire(&w, 1, r.session, close.handle, 1));
 	assert_int_equal(sequencer_parse(bytes_of_text(a->sequencer), &q), ERROR_OK);
-	for (int damage = 0; damage < 3; damage++) {
+	for (int damage = 0; damage < 4; damage++) {
 		struct sequencer forged = q;
 
-		forged.path = bytes_of_text(damage == 1 ? elsewhere : path);
+		forged.path = bytes_of_text(damage == 1 ? elsewhere : damage == 3 ? beside : path);
 		forged.lock_generation += damage == 2 ? 1 : 0;
 		buffer_init(&text, WIRE_SEQUENCER_MAX_BYTES);
 		assert_int_equal(sequencer_format(&forged, &text), ERROR_OK);

@@ -471,6 +471,29 @@ static void first_state_by_the_clock_is_made_again(void **state)
 	fixture_release(&f);
 }
 
+/* The cell of blank replicas may replace an earlier one, whose tokens it must exceed. */
+static void a_blank_replica_begins_at_the_clock(void **state)
+{
+	struct store_identity identity = identity_make();
+	struct store_blank *blank;
+	struct buffer record;
+	char *trouble = NULL;
+	struct fixture f;
+	struct cell *c;
+
+	fixture_init(&f);
+	buffer_init(&record, 1);
+	assert_int_equal(store_blank_open(f.directory, &blank, &record, &trouble), ERROR_OK);
+	buffer_release(&record);
+	assert_int_equal(store_blank_genesis(&blank, &identity, &trouble), ERROR_OK);
+	assert_int_equal(fixture_try_open(&f, NULL), ERROR_OK);
+	c = load(&f, 1);
+	assert_int_equal(cell_meta(c)->revision.n, UINT64_C(1700000000) << 20);
+	cell_free(c);
+	fixture_close(&f);
+	fixture_release(&f);
+}
+
 /* Another version of this program may begin a cell with other rows: then its log does not go on
  * from them. */
 static void other_first_state_is_not_taken(void **state)
@@ -571,6 +594,7 @@ int main(void)
 		cmocka_unit_test(trimming_keeps_bytes),
 		cmocka_unit_test(members_are_kept_beside_a_trimmed_log),
 		cmocka_unit_test(first_state_by_the_clock_is_made_again),
+		cmocka_unit_test(a_blank_replica_begins_at_the_clock),
 		cmocka_unit_test(other_first_state_is_not_taken),
 		cmocka_unit_test(state_below_the_trim_point_is_refused),
 	};
