@@ -87,6 +87,13 @@ foreach client, needs : conformance_clients
       cell_programs['hold_contract'], cell_programs['cache_library'], cell_programs['several'],
       cell_programs['async'], cell_programs['told']])
 endforeach
+server_needs = [chubbyd_exe, chubby_exe]
+foreach name, program : unit_programs
+  server_needs += program
+endforeach
+test('conformance-server-planted', python, suite: ['cell', 'nightly'], timeout: 1800,
+  args: [cell_run, files('planted_test.py'), '--client', 'server'], env: cell_env,
+  depends: server_needs)
 test('conformance-recipes', python, args: cell_run + files('recipes_test.py'), suite: 'cell',
   timeout: 900, priority: 150, env: cell_env, depends: all_needs)
 test('conformance-recipes-long', python, args: [cell_run, files('recipes_test.py'), '--release', '635be185'],

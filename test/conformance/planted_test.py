@@ -1,6 +1,6 @@
-"""Each bug of planted.txt must be found by the case that is named there.
+"""Each bug of planted.txt and planted_server.txt must be found by the case that is named there.
 
-  --client NAME   only the bugs of this client
+  --client NAME   only the bugs of this client, or with `server` those of the daemon
 """
 import glob
 import os
@@ -31,7 +31,7 @@ def source_with(file, old):
 
 
 def copy_with(top, file, old, new):
-    for part in "cli", "deploy", "docs", "libchubby", "proto", "test":
+    for part in "cli", "daemon", "deploy", "docs", "libchubby", "proto", "test":
         shutil.copytree(f"{TOP}/{part}", f"{top}/{part}", symlinks=True)
     with open(f"{top}/{file}", "w", encoding="utf-8") as f:
         f.write(source_with(file, old).replace(old, new))
@@ -84,6 +84,43 @@ def build_of(top, file):
     return f"{top}/build"
 
 
+def link_with_daemon(top, target, output):
+    if not os.path.exists(f"{BUILD}/{target}"):
+        raise cases.Skipped(f"{target} is not built")
+    link_again(top, target, output, ("daemon/", "libchubby/"))
+
+
+def server_build_of(top):
+    """Returns a directory like the build, in which chubbyd has the bug."""
+    for part, own in ("", "daemon"), ("/daemon", "chubbyd"):
+        os.mkdir(f"{top}/build{part}")
+        for name in set(os.listdir(BUILD + part)) - {own}:
+            os.symlink(f"{BUILD}{part}/{name}", f"{top}/build{part}/{name}")
+    link_with_daemon(top, "daemon/chubbyd", f"{top}/build/daemon/chubbyd")
+    return f"{top}/build"
+
+
+def assert_unit_test_fails(finder, file, program, old, new):
+    with tempfile.TemporaryDirectory() as room:
+        copy_with(top := f"{room}/source", file, old, new)
+        link_with_daemon(top, program, f"{room}/test")
+        r = subprocess.run([f"{room}/test"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                           text=True, env=dict(os.environ, TMPDIR=room), check=False)
+    failure = re.search(rf"(?s)\[ RUN +\] {finder}\n(.*?)\[ +FAILED +\] {finder}\n", r.stdout)
+    assert r.returncode != 0 and failure, r.stdout
+    print(*failure[1].splitlines()[:2])
+
+
+def assert_access_check_fails(file, old, new):
+    with tempfile.TemporaryDirectory() as room:
+        copy_with(top := f"{room}/source", file, old, new)
+        os.makedirs(f"{room}/test/access")
+        link_with_daemon(top, "test/access/matrix", f"{room}/test/access/matrix")
+        r = subprocess.run([sys.executable, f"{TOP}/test/access/check", room], capture_output=True,
+                           text=True, check=False)
+    assert r.returncode == 1 and "is not what the master does" in r.stderr, r.stdout + r.stderr
+
+
 def file_of(finder):
     for test in "lifecycle", "names", "claims":
         with open(f"{HERE}/{test}_test.py", encoding="utf-8") as f:
@@ -100,7 +137,7 @@ def assert_found(client, finder, file, test, old, new):
         env = dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0", CHUBBY_TEST_RELEASE="0")
         if test:  # A test outside the suite has no --source, so its copy runs.
             words = [f"{top}/test/cell/run", f"{top}/{test[0]}", *test[1:]]
-            build = build_of(top, file)
+            build = server_build_of(top) if client == "server" else build_of(top, file)
             env.update(CHUBBY_BUILD=build, CHUBBY_JAVA_BUILD=top,
                        LD_LIBRARY_PATH=f"{build}/libchubby")
         else:
@@ -134,7 +171,12 @@ def add_case(paragraph):
     QUOTED.append((file, old))
 
     def planted():
-        assert_found(client, finder, file, test, old, new)
+        if test and test[0].startswith("test/unit/"):
+            assert_unit_test_fails(finder, file, test[0], old, new)
+        elif test == ["test/access/check"]:
+            assert_access_check_fails(file, old, new)
+        else:
+            assert_found(client, finder, file, test, old, new)
     planted.__doc__ = f"{finder} finds in {client}: {what}"
     name = re.sub("[-/]", "_", f"{client}_{label}")
     assert name not in globals(), f"two bugs are named {name}"
@@ -142,6 +184,7 @@ def add_case(paragraph):
         globals()[name] = case(planted)
 
 
-with open(f"{HERE}/planted.txt", encoding="utf-8") as table:
-    for bug in table.read().split("\n\n")[1:]:
-        add_case(bug)
+for table_name in "planted.txt", "planted_server.txt":
+    with open(f"{HERE}/{table_name}", encoding="utf-8") as table:
+        for bug in table.read().split("\n\n")[1:]:
+            add_case(bug)

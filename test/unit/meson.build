@@ -328,13 +328,15 @@ also_on_cells = ['access', 'causes', 'cli', 'names', 'tls', 'transfer', 'web']
 # These take several seconds, so plain `test/run` omits them.
 slow_units = ['board', 'cell_random', 'net_flood', 'net_hold', 'net_peer', 'net_tls', 'store_install']
 
+unit_programs = {}
 if cmocka_dep.found()
   foreach folder, tests : unit_tests
     foreach name, deps : tests
-      test(name in also_on_cells ? name + '-unit' : name,
-        executable(name + '_test', folder / name + '_test.c', dependencies: [deps, fixtures.get(folder, []), unit_dep],
-          include_directories: [lib_inc, daemon_inc], c_args: unit_args,
-          override_options: unit_options, link_args: unit_wrapped.get(name, [])),
+      unit_programs += {name: executable(name + '_test', folder / name + '_test.c',
+        dependencies: [deps, fixtures.get(folder, []), unit_dep],
+        include_directories: [lib_inc, daemon_inc], c_args: unit_args,
+        override_options: unit_options, link_args: unit_wrapped.get(name, []))}
+      test(name in also_on_cells ? name + '-unit' : name, unit_programs[name],
         suite: name in slow_units ? ['unit', 'slow'] : 'unit', timeout: 300)
     endforeach
   endforeach
