@@ -12,8 +12,9 @@ from lib import cases, rollback
 from lib import cell as cells
 from lib.cases import bound, case, long_case, option
 from lib.gray import GrayCell
-from scene import ANSWER_S, PATH, STALL_S, Program, never
-from suite import CLIENT, LONGEST_S, SHORT_S, SOURCE, USUAL_S, assert_keeps, playing, shim
+from lib.relay import Link
+from scene import ANSWER_S, PATH, STALL_S, Program, Scene, never
+from suite import CLIENT, LONGEST_S, SHORT_S, SOURCE, TLS, USUAL_S, assert_keeps, playing, shim
 
 
 @cases.share
@@ -30,6 +31,29 @@ def grant_unheard(s, d):
     s.lose_answers()
     rival.end()
     s.wait_waiters(0)
+
+
+def lease_left_s(s):
+    return max((h.get("expires_in_ms", 0) for h in s.who()["holders"]), default=0) / 1000
+
+
+def sleep_variables(cell):
+    """Returns the environment of a driver for sleep_machine()."""
+    if CLIENT.sleeps_itself:
+        return {}
+    with open(cell.path("slept"), "wb") as f:
+        f.write(struct.pack("q", 0))
+    return {"LD_PRELOAD": shim(cell, "sleep_shim"), "SLEEP_SHIM_FILE": cell.path("slept"),
+            "SLEEP_SHIM_UPTIME": "1"}
+
+
+def sleep_machine(s, d, whole_s):
+    """Advances the driver's clocks as a system sleep would, before its next command."""
+    if CLIENT.sleeps_itself:
+        d.send("sleep", "z", whole_s * 1000)
+    else:
+        with open(s.cell.path("slept"), "r+b") as f:
+            f.write(struct.pack("q", whole_s))
 
 
 # ---- a lock lasts; these cases sleep longest, so they come first ---------------------------------
@@ -135,18 +159,30 @@ def late_answers(command):
 
 
 @case
+def late_session(command):
+    """the first lease counts from the request for the session, although its answer is late"""
+    with Scene(1, TLS, LONGEST_S).playing() as s:
+        s.relays[1].links = lambda _: (Link(), Link(delay_s=0.4))
+        d = s.start_driver(command, **sleep_variables(s.cell))
+        d.lock("a")
+        s.cut_off()  # The first renewal is due only after a sixth of the lease.
+        # As in drift_allowance, no delay can make a correct client answer "true".
+        whole_s, rest_s = divmod(max(0, lease_left_s(s) - 0.019 * LONGEST_S), 1)
+        time.sleep(rest_s)
+        sleep_machine(s, d, int(whole_s))
+        never(d.holds("a"), "the first lease is counted from the arrival of its answer")
+
+
+@case
 def drift_allowance(command):
     """a holder gives up its lock 2% of the lease early, because both clocks may be wrong by 1%"""
-    def left_s():
-        return max((h.get("expires_in_ms", 0) for h in s.who()["holders"]), default=0) / 1000
-
     with playing(command, USUAL_S) as (s, d):
         d.lock("a")
         # The next renewal is not due before the cut, so the client knows the cell's deadline.
-        cells.wait_for("a recent renewal", lambda: left_s() > USUAL_S - 1)
+        cells.wait_for("a recent renewal", lambda: lease_left_s(s) > USUAL_S - 1)
         s.cut_off()
         # Each delay makes the question later, and so cannot make a correct client answer "true".
-        time.sleep(max(0, left_s() - 0.019 * USUAL_S))
+        time.sleep(max(0, lease_left_s(s) - 0.019 * USUAL_S))
         never(d.holds("a"), "the lease has no allowance for clock drift")
         s.mend()
 
@@ -246,13 +282,7 @@ def stale_grant(command):
 @case
 def sleeping_machine(command):
     """the first look after the machine has slept beyond the lease says that the lock is not held"""
-    def preloaded(cell):
-        with open(cell.path("slept"), "wb") as f:
-            f.write(struct.pack("q", 0))
-        return {"LD_PRELOAD": shim(cell, "sleep_shim"), "SLEEP_SHIM_FILE": cell.path("slept")}
-
-    with playing(command, LONGEST_S,
-                 variables=lambda cell: {} if CLIENT.sleeps_itself else preloaded(cell)) as (s, d):
+    with playing(command, LONGEST_S, variables=sleep_variables) as (s, d):
         d.lock("a")
         assert d.holds("a")
         s.cut_off()
@@ -261,11 +291,8 @@ def sleeping_machine(command):
             d.send("sleep", "z", 0)
             d.expect("z", "slept")
             assert d.holds("a")
-            # The next command follows at once, or that timer could notice first.
-            d.send("sleep", "z", 2 * LONGEST_S * 1000)
-        else:
-            with open(s.cell.path("slept"), "r+b") as f:
-                f.write(struct.pack("q", 2 * LONGEST_S))
+        # The next command follows at once, or a timer could notice first.
+        sleep_machine(s, d, 2 * LONGEST_S)
         never(d.holds("a"), "the lease is counted by a clock that stands still in a sleep")
         s.mend()
 

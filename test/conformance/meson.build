@@ -20,7 +20,7 @@ example_cases = ['silent_master', 'forgotten_connection', 'short_outage', 'cut_o
 java_cases = ['silent_master', 'long_outage', 'cut_off', 'paused_waiter', 'stale_grant',
   'sleeping_machine', 'revoked_unheard', 'lost_grant', 'each_answer_lost',
   'cancel_after_lost_grant', 'many_locks', 'many_waiters', 'rolled_back', 'slow_commit',
-  'ephemeral', 'ephemeral_answers_lost', 'late_answers', 'drift_allowance']
+  'ephemeral', 'ephemeral_answers_lost', 'late_answers', 'late_session', 'drift_allowance']
 # A JVM needs over two seconds of CPU time for its first TLS connection. Those tests run alone, and
 # with fewer concurrent cases, so that each JVM gets that time before its case times out.
 fewer_at_once = ['--at-once', '3']
