@@ -12,7 +12,7 @@
 #define CROWDING_NAMES 40 /* empty files with which the writer begins */
 
 enum habit { CREATES, OPENS, WRITES, EMPTY_FILES, EPHEMERALS, LOCKS, DELETES, HABIT_COUNT };
-enum bystander_step { LOCKS_NAME, PUBLISHES, WITHDRAWS, UNLOCKS, STEP_COUNT };
+enum bystander_step { LOCKS_NAME, PUBLISHES, WITHDRAWS, RELEASES, UNLOCKS, STEP_COUNT };
 
 static const uint8_t zeros[CAPACITY_LARGE_BYTES];
 
@@ -88,12 +88,17 @@ static void writer_choose(struct world *w, struct sim_app *a, struct capacity_ap
 		ask_multi(p, habit == DELETES ? MULTI_DELETE : MULTI_CREATE, count, 0);
 }
 
+static bool uses_lock_handle(const struct capacity_app *p)
+{
+	return p->step % STEP_COUNT == RELEASES || p->step % STEP_COUNT == UNLOCKS;
+}
+
 /* Its first locks are ephemeral. Later some bystanders need a new persistent name. */
 static void bystander_choose(struct world *w, struct sim_app *a, struct capacity_app *p)
 {
 	const enum bystander_step step = p->step % STEP_COUNT;
 	const bool is_persistent = a->index < 4 && w->capacity->refusals > 50 * (uint64_t)a->index;
-	const size_t slot = step == UNLOCKS;
+	const size_t slot = uses_lock_handle(p);
 
 	snprintf(p->paths[0], APP_PATH_BYTES, "/ls/sim/v%s%u",
 		 step == PUBLISHES ? "address"
@@ -105,7 +110,8 @@ static void bystander_choose(struct world *w, struct sim_app *a, struct capacity
 	else if (step == PUBLISHES)
 		ask_open(a, p, 1024, true, false);
 	else
-		p->request = (struct request){.kind = MESSAGE_CLOSE,
+		p->request = (struct request){.kind = step == RELEASES ? MESSAGE_RELEASE
+								       : MESSAGE_CLOSE,
 					      .handle = {p->handles[slot], p->handle_sizes[slot]}};
 }
 
@@ -147,7 +153,7 @@ void sim_capacity_app_act(struct world *w, struct sim_app *a)
 	else
 		bystander_choose(w, a, p);
 	if (p->request.kind != MESSAGE_MULTI)
-		handle = a->last_handle - (a->index != WRITER && p->step % STEP_COUNT == UNLOCKS);
+		handle = a->last_handle - (a->index != WRITER && uses_lock_handle(p));
 	p->is_calling = true;
 	gray_call(w, a, &p->request, handle);
 }
@@ -182,6 +188,8 @@ void sim_capacity_app_done(struct world *w, struct sim_app *a, const struct repl
 	}
 	p->is_calling = false;
 	p->step++;
+	if (a->index != WRITER && p->step % STEP_COUNT == RELEASES && !capacity_has_releases(w))
+		p->step++;
 	gray_act_after(w, a,
 		       rng_between(&w->client_rng, 1, a->index == WRITER ? 20 : 600) * NS_PER_MS);
 }

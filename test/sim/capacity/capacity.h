@@ -49,6 +49,12 @@ static inline bool capacity_has_crash_loop(const struct world *w)
 	return w->seed % 4 == 0;
 }
 
+/* In these seeds a bystander releases its lock before it closes the handle. */
+static inline bool capacity_has_releases(const struct world *w)
+{
+	return w->seed % 5 == 0;
+}
+
 /* ---- checks.c. These do nothing in other profiles. */
 void sim_capacity_begin(struct world *w);
 void sim_capacity_probe(struct world *w);
