@@ -2,9 +2,12 @@
  * The rule for the history of locks: it has each hold that an entry ends, once, with its true end
  * and its holder's report, and no other hold. It keeps the latest failure and the latest normal
  * hold of each lock until they are too old. It does not claim to be complete once it has
- * discarded a hold. No hold begins on a node that the same entry deletes.
+ * discarded a hold. It records nothing while its limit is zero holds. No hold begins on a node that
+ * the same entry deletes.
  */
 #include "checks/checker_model.h"
+
+#include <string.h>
 
 #define LOOKED_AT 64
 
@@ -73,13 +76,15 @@ static void holds_check(struct world *w, const struct model *m, const struct cel
 		ended += o->effects[i].kind == EFFECT_HOLD_ENDED &&
 			 bytes_equal(path_of(c, o, o->effects[i].instance), path);
 	CHECK(ended < LOOKED_AT);
+	if (cell_history_limits(c).holds == 0)
+		ended = 0;
 	found = cell_history_find(c, &q, ended + 1, holds);
 	while (noted < found && holds[noted].ended.n > m->revision)
 		noted++;
 	if (noted != ended)
 		sim_fail(w, "%u holds of %.*s end, and the history has %u", ended, (int)path.size,
 			 (const char *)path.data, noted);
-	for (uint32_t i = 0; noted == ended && i < o->effect_count; i++) {
+	for (uint32_t i = 0; noted == ended && ended > 0 && i < o->effect_count; i++) {
 		const struct effect *f = &o->effects[i];
 		uint32_t k = 0;
 
@@ -166,6 +171,9 @@ void model_past_check(struct world *w, struct model *m, const struct cell *c, co
 	/* A multi that is undone must leave nothing in the history. */
 	bool concerns = e->kind == ENTRY_MULTI;
 
+	/* A history that is switched off discards all holds. */
+	if (cell_history_limits(c).holds == 0)
+		memset(m->latest, 0, sizeof(m->latest));
 	if (e->report != 0 && cell_meta(c)->format < CELL_FORMAT_REPORTS)
 		sim_fail(w, "an entry has a report, which earlier releases cannot read");
 	for (uint32_t i = 0; i < o->effect_count; i++)

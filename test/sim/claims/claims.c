@@ -144,8 +144,10 @@ bool sim_claim_as_acquire(const struct world *w, const struct entry *e, const st
 {
 	struct claim_acquire as;
 
-	if (e->kind != ENTRY_CLAIM || (w->claims->created.n == 0 &&
-				       (o->result.error != ERROR_BUSY || o->result.session.n != 0)))
+	if (e->kind != ENTRY_CLAIM || w->claims == NULL)
+		return false;
+	if (w->claims->created.n == 0 &&
+	    (o->result.error != ERROR_BUSY || o->result.session.n != 0))
 		return false;
 	as = (struct claim_acquire){{.kind = ENTRY_ACQUIRE, .session = w->claims->created}, *o};
 	as.entry.acquire.instance = o->result.instance;

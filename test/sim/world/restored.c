@@ -141,7 +141,8 @@ static void restored_begin(struct world *over, struct cell *c)
 	const struct cell_meta *m = cell_meta(c);
 	const uint64_t delays = delay_count(c);
 	const uint64_t holds = m->history.last_number + holder_count(c);
-	const bool has_history = m->format >= CELL_FORMAT_HISTORY;
+	const bool has_history = m->format >= CELL_FORMAT_HISTORY &&
+				 cell_history_limits(c).holds > 0;
 	const uint64_t claims = sim_claims_fingerprint(c);
 
 	if (over->options->profile->restores_twice)

@@ -3,9 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cell/claims/claims.h"
+
 #define ENTRIES_AT_ONCE 12
 #define NAMES 12 /* of each pattern: more than the history treats as ordinary */
 #define HANDLE ((struct handle_id){SIM_CLIENTS_MAX + 1}) /* no client has this one */
+#define CLAIMS_OF_ONE 3
 
 struct bytes sim_tiny_limits_principal(const struct world *w, uint32_t client)
 {
@@ -51,7 +54,7 @@ static struct entry quota_entry(struct rng *rng)
 	return e;
 }
 
-/* The limits depend only on the seed, so it does not matter how often they are set. */
+/* The limits depend only on the seed, except that some seeds switch the history off and on. */
 static void limits_set(struct host *h)
 {
 	struct entry entries[3];
@@ -61,6 +64,11 @@ static void limits_set(struct host *h)
 	entries[0] = history_entry(&rng);
 	entries[1] = capacity_entry(&rng);
 	entries[2] = quota_entry(&rng);
+	if (h->world->seed % 4 == 3) {
+		entries[0].history_limits.has_holds = true;
+		if (rng_chance(&h->world->client_rng, 300000))
+			entries[0].history_limits.limits.holds = 0;
+	}
 	for (uint32_t i = 0; i < 3 && sim_host_serves(h); i++)
 		sim_serve_propose(h, &entries[i]);
 }
@@ -130,6 +138,35 @@ static void hold_toggle(struct host *h, struct session_id session)
 		release(h, n);
 }
 
+/* ---- claims --------------------------------------------------------------------------------- */
+
+/* Begins or ends a claim. Each principal wants more of them than it may have. */
+static void claim_toggle(struct host *h)
+{
+	struct rng *rng = &h->world->client_rng;
+	const uint8_t path[] = {'/', 'v', 'j', (uint8_t)rng_between(rng, '0', '7')};
+	struct entry e = {.kind = rng_chance(rng, 600000) ? ENTRY_CLAIM : ENTRY_UNCLAIM};
+	struct claim_change *claim = &e.claim;
+	const struct node *n;
+
+	claim->path = (struct bytes){path, sizeof(path)};
+	claim->principal = sim_tiny_limits_principal(h->world, (uint32_t)rng_below(rng, 3));
+	claim->id = bytes_of_text("job");
+	if (cell_claim_count_of(h->cell, claim->principal) > CLAIMS_OF_ONE)
+		sim_fail(h->world, "a principal has more claims than its limit");
+	if (e.kind == ENTRY_CLAIM) {
+		n = cell_node_at(h->cell, claim->path);
+		claim->instance = n != NULL ? n->instance : 0;
+		claim->creates = claim->try_only = true;
+		claim->mode = LOCK_SHARED;
+		claim->life_ms = CLAIM_LIFE_MAX_MS;
+		claim->principal_max = CLAIMS_OF_ONE;
+	}
+	sim_serve_propose(h, &e);
+}
+
+/* ---- the operator --------------------------------------------------------------------------- */
+
 /* Revokes one of the clients' locks, or ends its holder's session. */
 static void operator_act(struct host *h)
 {
@@ -158,6 +195,8 @@ void sim_tiny_limits_act(struct host *h)
 		limits_set(h);
 	if (sim_host_serves(h) && rng_chance(rng, 400000))
 		operator_act(h);
+	if (sim_host_serves(h))
+		claim_toggle(h);
 	for (uint32_t i = 0; i < ENTRIES_AT_ONCE && sim_host_serves(h); i++) {
 		const struct sim_client *c = &w->clients[rng_below(rng, w->options->clients)];
 

@@ -5,7 +5,8 @@
  *
  * Each seed draws which limits are small: the history's holds, age and size, the capacity, and a
  * quota. Sessions belong to several principals. The master fills the history with holds of many
- * lock names on their behalf, and revokes locks and sessions, as an operator would.
+ * lock names on their behalf, and revokes locks and sessions, as an operator would. It also makes
+ * claims up to a tiny limit for each principal. One seed in four switches the history off and on.
  */
 #ifndef CHUBBY_TEST_SIM_TINY_LIMITS_H
 #define CHUBBY_TEST_SIM_TINY_LIMITS_H
