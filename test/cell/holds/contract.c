@@ -286,13 +286,31 @@ static void ended_session(void)
 	victims_free();
 }
 
+/* The mutex delays the thread of the second client, which therefore first examines `overlooked`
+ * when its session has recovered. */
 static void lapse(void)
 {
+	struct chubby_hold *overlooked;
+
 	client_configure("4s", "2m");
+	chubby_client_free(rival);
+	rival = client;
+	client = NULL;
+	client_configure("4s", "2m");
+	overlooked = take(rival, PATH "-overlooked", WITH(.lock_delay_ms = 60000));
 	victims_take(60000);
+	pthread_mutex_lock(&rival->mutex);
 	ask("kill");
 	victims_notice();
+	while (atomic_load(&overlooked->connection->lapses) == 0)
+		(void)poll(NULL, 0, 10);
 	ask("start");
+	while (!chubby_session_is_safe(overlooked->connection->cell))
+		(void)poll(NULL, 0, 10);
+	pthread_mutex_unlock(&rival->mutex);
+	WANT(!chubby_hold_is_held(overlooked));
+	chubby_hold_free(overlooked);
+	ask("shows reported_lost history --abnormal --json " PATH "-overlooked");
 	chubby_hold_free(take(client, PATH "-later", NULL));
 	ask("exits 0 check %s", sequencers[POLLED]); /* The session has survived. */
 	victims_free();
