@@ -201,9 +201,11 @@ def without_proc():
 @case
 def stops_everything():
     """when the lock is lost all that the command started is stopped, and nothing else"""
-    p = lock("f", "sh", "-c", "(setsid sleep 61 &); sleep 62; true", process_group=0,
+    # The first descendant ignores SIGTERM, and so outlives the command.
+    p = lock("f", "sh", "-c", "(trap '' TERM; sleep 60 &); (setsid sleep 61 &); sleep 62; true",
+             process_group=0, options=["--kill-after", "1s"],
              before=["sh", "-c", 'sleep 63 & exec "$@"', "sh"])
-    cells.wait_for("the command", lambda: names_below(p.pid).count("sleep") == 3)
+    cells.wait_for("the command", lambda: names_below(p.pid).count("sleep") == 4)
     below = descendants(p.pid)
     other = beside.await_below(p.pid, "sleep 63")
     lose("f")
