@@ -79,8 +79,8 @@ cell_programs += {
 # Shims have no sanitizers: they are loaded into programs that have none, or their own, first.
 # stall_shim slows the disks of lib/gray.py; docs/testing.md says how to find races with it.
 foreach name, folder : {'clock_shim': 'programs', 'peer_name_shim': 'security',
-    'no_sync_shim': 'storage/power', 'rename_shim': 'fencing/files', 'shelf_shim': 'storage',
-    'stall_shim': 'programs'}
+    'nfs_shim': 'fencing/files', 'no_sync_shim': 'storage/power', 'rename_shim': 'fencing/files',
+    'shelf_shim': 'storage', 'stall_shim': 'programs'}
   cell_programs += {name: shared_library(name, folder / name + '.c',
     override_options: ['b_sanitize=none'])}
 endforeach
@@ -180,7 +180,7 @@ cell_tests = [
   ['fence_nfs',        'nightly', 1200, 'fence_counter rename_shim'],
   ['fence_pauses',     'builds nightly', 1800, ''],
   ['fence_recipes',    'nightly', 1200, ''],
-  ['fence_sharing',    'cell',    600, 'fence_counter'],
+  ['fence_sharing',    'cell',    600, 'fence_counter nfs_shim rename_shim'],
   ['fence_urls',       'cell',    120, ''],
   ['fence_write',      'cell',    180, ''],
   ['fences',           'cell',    300, ''],
