@@ -67,6 +67,20 @@ def sql_rule(s):
         fails("", s.run, s.fence, LOCK, bad)
         s.run("ROLLBACK")
     fails("too old", s.read, str(T))
+    aliases_share_tokens(s)
+
+
+def aliases_share_tokens(s):
+    """A lock's name in `local` and its name in the cell reject each other's older tokens."""
+    for path, cells_in_turn in ("a", ["local", "berlin"]), ("b", ["berlin", "local"]):
+        names = [f"/ls/{cell}/{path}" for cell in cells_in_turn]
+        for token, (name, other) in enumerate([names, names[::-1], names], 2):
+            s.run(s.begin)
+            s.run(s.fence, name, token)
+            s.run("COMMIT")
+            s.run(s.begin)
+            fails("too old", s.run, s.fence, other, token - 1)
+            s.run("ROLLBACK")
 
 
 def newer_waits(s, waiting, levels, other_fence):
