@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import json
 import os
+import queue
 import threading
 import time
 
@@ -280,3 +281,31 @@ def dropped_watches():
                 call.discard()
         hold.write(hold.path, b"new")
         assert changed.wait(PATIENCE_S) and lines.empty()
+
+
+@case
+def busy_watchers():
+    """a watch reports a change made during its callback, even if the cell has forgotten it"""
+    def check(watch, file, restarts, wanted):
+        def tell(state, *_):
+            states.put(state)
+            if not changed.is_set():
+                changed.set()
+                client.set(file, b"new")
+                if restarts:
+                    world.cell.kill(1)
+                    world.cell.start()
+
+        states, changed = queue.Queue(), threading.Event()
+        client.create(file, b"old", ephemeral=True, makepath=True)
+        watch(tell)
+        assert states.get_nowait() != wanted
+        wait_for("the report of the change", states.qsize)
+        assert states.get_nowait() == wanted
+        watch.cancel()
+
+    with chubby.Client(lease=60) as client:
+        for restarts in False, True:
+            file, service = path(), path()
+            check(client.data_watch(file), file, restarts, b"new")
+            check(client.members_watch(service), f"{service}/a", restarts, {"a": "new"})
