@@ -17,7 +17,7 @@ from clients import CLIENTS
 from lib import cases, release
 from lib import cell as cells
 from lib.cases import case, long_case, option
-from scene import ANSWER_S, PATH, Program, Scene, never
+from scene import ANSWER_S, OUTCOMES, PATH, Program, Scene, never
 
 NAMES = option("clients", "c,python,go,java").split(",")
 TLS = bool(option("tls", 0, nightly=1))
@@ -154,6 +154,17 @@ def semaphore_on_old_cell(commands):
         take_turns(s, start(s, commands), is_ordered=False)
 
 
+def reduce_after_offer(s, d):
+    """The master offers the first slot, and the reduction overtakes the request that locks it."""
+    relay = s.relays[1]
+    relay.stall_at(b"/slot-1")
+    late = slot(d, 2, "try")
+    cells.wait_for("the request for the slot", lambda: not relay.open.is_set())
+    s.tool("semaphore", PATH, "1")
+    relay.open.set()
+    never(d.take(late, *OUTCOMES)[1] == "granted", "two are inside")
+
+
 @case
 def reduced_semaphore(commands):
     """after a reduction, nobody enters until the holders fit, even if the first slot is free"""
@@ -164,8 +175,12 @@ def reduced_semaphore(commands):
             d.granted(first)
             second = slot(d)
             d.granted(second)
-            s.tool("semaphore", PATH, "1")
             d.unlock(first)
+            s.wait_free(f"{PATH}/slot-1")
+            if TLS:  # The relay cannot recognize an encrypted request.
+                s.tool("semaphore", PATH, "1")
+            else:
+                reduce_after_offer(s, d)
             never(d.take(slot(d, 2, "try"), "busy", "granted")[1] != "busy", "two are inside")
             third = slot(d)
             d.unlock(second)
