@@ -133,7 +133,8 @@ def stopped_command():
             c.wait_master()
             print(file=tool.stdin, flush=True)
             assert tool.wait(cases.HANG_S) == 76
-        hold = holds(c, "--abnormal")["job"]
+        assert "job" in holds(c, "--abnormal"), holds(c)
+        hold = holds(c)["job"]
         cases.assert_timely(hold["end"] != "session_expired", "the session has expired")
         assert hold["reported_lost"] and hold["exit_status"] == 0, hold
         await_losses(c, 1)

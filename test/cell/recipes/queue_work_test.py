@@ -242,6 +242,7 @@ def survives_losses(c):
     first = int(worker.stdout.readline())
     job = jobs(c, path)[0]["path"]
     c.chubby("revoke", "--yes", job, check=False)
+    cells.wait_for("the command to stop", lambda: not os.path.exists(f"/proc/{first}"))
     second = int(worker.stdout.readline())
     worker.send_signal(signal.SIGSTOP)
     cells.wait_for("the session to expire", lambda: not any(x["holders"] for x in c.locks(job)))
