@@ -115,6 +115,20 @@ def one_revision():
 
 
 @case
+def above():
+    """the tokens of a restored cell exceed --above, even if that is far ahead of the clock"""
+    with cells.Cell(1, by_hand=True) as c:
+        path, out, floor = c.path("cell.backup"), c.path("restored"), 2 * token(c)
+        c.chubby("backup", path)
+        c.stop()
+        chubbyd("restore", path, *c.replica_options(), "--out", out, "--lock-wait", "0",
+                "--above", str(floor))
+        c.take_directories(out)
+        c.start()
+        assert token(c) > floor, cases.violated("the token did not grow")
+
+
+@case
 def overwriting():
     """a file that is there stays, unless --force replaces it; nothing half is left behind"""
     with cells.Cell(replicas=1) as c:
