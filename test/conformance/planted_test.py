@@ -18,7 +18,7 @@ from lib.cell import BUILD, TOP
 HERE = os.path.dirname(os.path.abspath(__file__))
 ONLY = option("client", "")
 QUOTED = []
-STATIC_PROGRAMS = "hold_contract", "cache_library"  # These contain the library.
+STATIC_PROGRAMS = "hold_contract", "cache_library", "recipes"  # These contain the library.
 
 cases.side_by_side(option("at-once", 3))
 

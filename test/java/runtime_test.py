@@ -75,7 +75,7 @@ def dead_servers():
 def stepped_clock():
     """a holder keeps its lock when the wall clock is set forward by more than the lease"""
     with cells.Cell(1) as c:
-        # This shim does not change /proc/uptime, so a JVM sees its sleep as a step.
+        # By default this shim leaves /proc/uptime alone, so a JVM sees its sleep as a step.
         subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", c.path("shim.so"),
                         f"{cells.TOP}/test/conformance/sleep_shim.c"], check=True)
         with open(c.path("step"), "w+b", buffering=0) as step:
