@@ -397,7 +397,8 @@ func TestTLS(t *testing.T) {
 }
 
 func TestWatch(t *testing.T) {
-	ctx, _, a, b := start(t)
+	_, _, a, b := start(t)
+	ctx := timeout(t, time.Minute)
 	file, directory := until(t, a.Watch(ctx, path)), until(t, a.WatchDir(ctx, "/ls/local/a/b"))
 	file(func(f *chubby.File) bool { equal(t, f, nil); return true })
 	directory(func(list []chubby.Stat) bool { equal(t, len(list), 0); return true })
@@ -411,6 +412,30 @@ func TestWatch(t *testing.T) {
 	}
 	is(t, b.Delete(ctx, path), nil)
 	file(func(f *chubby.File) bool { equal(t, f, nil); return true })
+}
+
+func TestWatchAfterLostEvents(t *testing.T) {
+	_, cell, _, b := start(t)
+	// All writes seem to happen in one millisecond, and the events never say what has changed.
+	a := (&relay{onReply: func(reply *pb.ServerEnvelope) *pb.ServerEnvelope {
+		if stat := reply.GetRead().GetStat(); stat != nil {
+			stat.ModifiedUnixMs = 1
+		} else if feed := reply.GetWatch(); len(feed.GetEvents()) > 0 {
+			feed.Events = []*pb.Event{{Kind: pb.EventKind_EVENT_LOST, Revision: feed.Revision}}
+		}
+		return nil
+	}}).client(t, cell)
+	ctx := timeout(t, time.Minute)
+	members := until(t, a.WatchMembers(ctx, "/ls/local/service"))
+	members(func(list []chubby.Member) bool { equal(t, len(list), 0); return true })
+	must(b.Register(ctx, "/ls/local/service", chubby.Member{Value: "x"}))
+	members(func(list []chubby.Member) bool { return len(list) == 1 })
+
+	file := until(t, a.Watch(ctx, path))
+	for _, text := range []string{"one", "two"} {
+		must(b.Write(ctx, path, []byte(text)))
+		file(func(f *chubby.File) bool { equal(t, string(f.Data), text); return true })
+	}
 }
 
 func TestManyWatches(t *testing.T) {
@@ -519,6 +544,12 @@ func TestElection(t *testing.T) {
 	resign()
 	is(t, <-result, context.Canceled)
 	leader(func(l chubby.Leader) bool { return l.Token == 0 })
+
+	// The file of a deposed leader outlives its lock.
+	must(a.Campaign(ctx, path, "go:3"))
+	must(tool(cell, "revoke", "--yes", path).Output())
+	must(b.Read(ctx, path+"/leader"))
+	is(t, failure(b.Leader(ctx, path)), chubby.ErrNoLeader)
 }
 
 func TestCloseLeavesNoGoroutine(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	chubby "chubby.invalid/chubby.git/libchubby/go"
+	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
 
 func TestMulti(t *testing.T) {
@@ -25,6 +26,8 @@ func TestMulti(t *testing.T) {
 	equal(t, errors.As(err, &failed) && failed.Index == 1, true)
 	is(t, failure(b.Read(ctx, y)), chubby.ErrNotFound)
 	l := must(a.Lock(ctx, x))
+	is(t, failure(a.Multi(ctx, chubby.IfToken(x, l.Token()-1), chubby.OpCreate(y, nil))),
+		chubby.ErrGuardFailed)
 	must(a.Multi(ctx, chubby.IfToken(x, l.Token()), chubby.OpCreate(y, nil),
 		chubby.OpWrite(y, []byte("2")), chubby.OpDelete(x)))
 	equal(t, l.Held(), false)
@@ -95,6 +98,23 @@ func TestGoroutinesShareASemaphore(t *testing.T) {
 		func() bool { return len(must(b.Contenders(ctx, path+"/slots"))) == 0 })
 }
 
+// The master has offered a free slot, and a reduction comes before the client has taken it.
+func TestSemaphoreIsReducedAfterOffer(t *testing.T) {
+	ctx, cell, a, _ := start(t)
+	semaphore := a.Semaphore(path, 2)
+	first := must(semaphore.Acquire(ctx))
+	equal(t, must(semaphore.Acquire(ctx)).Number, 2)
+	is(t, first.Unlock(ctx), nil)
+	late := (&relay{onRequest: func(request *pb.ClientEnvelope) *pb.Error {
+		if request.GetOpen().GetPath() == first.Path() {
+			must(tool(cell, "semaphore", path, "1").Output())
+		}
+		return nil
+	}}).client(t, cell)
+	is(t, failure(late.Semaphore(path, 2).TryAcquire(ctx)), chubby.ErrBusy)
+	equal(t, string(must(a.Read(ctx, path+"/slots")).Data), "0 then 1\n")
+}
+
 func TestManyRegistrationsLeaveRoomForWatches(t *testing.T) {
 	ctx, _, a, b := start(t)
 	var all sync.WaitGroup
@@ -111,7 +131,16 @@ func TestManyRegistrationsLeaveRoomForWatches(t *testing.T) {
 }
 
 // execOnly is a database driver like the mocks of applications. It records its statements.
-type execOnly struct{ log []string }
+type execOnly struct {
+	mu      sync.Mutex // database/sql rolls back in its own goroutine when a context ends.
+	log     []string
+	refusal error // the result of every statement
+}
+
+// staleToken is the error of a fence that has seen a newer token.
+type staleToken struct{ error }
+
+func (staleToken) SQLState() string { return "CHF01" }
 
 func (d *execOnly) Connect(context.Context) (driver.Conn, error) { return d, nil }
 func (d *execOnly) Driver() driver.Driver                        { return nil }
@@ -122,13 +151,24 @@ func (d *execOnly) Rollback() error                              { return d.note
 func (d *execOnly) Close() error                                 { return d.note("close") }
 
 func (d *execOnly) note(statement string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.log = append(d.log, statement)
 	return nil
 }
 
+// take returns the statements since its last call.
+func (d *execOnly) take() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	log := d.log
+	d.log = nil
+	return strings.Join(log, "; ")
+}
+
 func (d *execOnly) ExecContext(_ context.Context, statement string,
 	_ []driver.NamedValue) (driver.Result, error) {
-	return driver.ResultNoRows, d.note(statement)
+	return driver.ResultNoRows, errors.Join(d.note(statement), d.refusal)
 }
 
 func TestTransactWithAMockAndATestLock(t *testing.T) {
@@ -141,10 +181,18 @@ func TestTransactWithAMockAndATestLock(t *testing.T) {
 		db, work := sql.OpenDB(mock), func(tx *sql.Tx) error { return failure(tx.Exec("work")) }
 		l, lose := chubby.NewTestLock(path, 7)
 		is(t, l.Transact(t.Context(), db, dialect, work), nil)
-		equal(t, strings.Join(mock.log, "; "), fence+"; work; commit")
+		equal(t, mock.take(), fence+"; work; commit")
+		if dialect != chubby.SQLite { // Its refusal has no code, and takes a query to recognize.
+			mock.refusal = staleToken{errors.New("stale token")}
+			is(t, l.Transact(t.Context(), db, dialect, work), chubby.ErrStaleToken)
+			equal(t, mock.take(), fence+"; rollback")
+			mock.refusal = nil
+		}
 		equal(t, l.Held() && l.Token() == 7 && l.FenceName() == path, true)
 		is(t, failure(l.Write(t.Context(), path, nil)), chubby.ErrClosed)
-		lose()
+		is(t, l.Transact(t.Context(), db, dialect, func(*sql.Tx) error { lose(); return nil }),
+			chubby.ErrLockLost)
+		equal(t, strings.Contains(mock.take(), "commit"), false)
 		<-l.Context().Done()
 		is(t, l.Transact(t.Context(), db, dialect, work), chubby.ErrLockLost)
 		is(t, l.Unlock(t.Context()), chubby.ErrLockLost)

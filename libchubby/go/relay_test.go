@@ -92,8 +92,8 @@ func (r *relay) passReplies(up grpc.ClientStream, down grpc.ServerStream) {
 	for message := new(pb.Lanes); up.RecvMsg(message) == nil; {
 		for i, part := range message.Lanes {
 			if reply := new(pb.ServerEnvelope); r.onReply != nil {
-				if push := r.onReply(must(reply, proto.Unmarshal(part.Envelope, reply))); push != nil {
-					message.Lanes[i] = lane(reply)
+				push := r.onReply(must(reply, proto.Unmarshal(part.Envelope, reply)))
+				if message.Lanes[i] = lane(reply); push != nil {
 					message.Lanes = append(message.Lanes, lane(push))
 				}
 			}
