@@ -174,9 +174,10 @@ class ClientTest {
         assertEquals(List.of(), watch.poll(Duration.ofMillis(10)));
         long session = lock.handle.session.cell.call(lock.handle.session::header).getSessionId();
         Checks.run(Checks.TOOL, "session", "end", "--servers", CELL.servers(), "" + session);
-        lock.whenLost().toCompletableFuture().get();
+        waitFor("the loss", lock.whenLost().toCompletableFuture()::isDone);
         tool("put", "/ls/local/watched", "2");
-        assertEquals(Change.Kind.MODIFIED, watch.take().get(0).kind());
+        assertEquals(List.of(Change.Kind.MODIFIED),
+                watch.poll(HANG).stream().map(Change::kind).toList());
         assertFalse(lock.isHeld());
     }
 
@@ -236,6 +237,11 @@ class ClientTest {
             third.getOutputStream().close();
             third.waitFor();
         }
+        // The file of a deposed leader outlives its lock.
+        election.campaign("db4:5432", PLAIN);
+        tool("revoke", "--yes", path);
+        assertTrue(client.read(path + "/leader").isPresent());
+        assertEquals(Optional.empty(), election.leader());
     }
 
     private static long heapBytes() {

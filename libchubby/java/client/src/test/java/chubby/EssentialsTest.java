@@ -70,6 +70,8 @@ class EssentialsTest {
         assertEquals(1, e.failedOp().getAsInt());
         assertEquals(List.of("a"), client.list(path));
         FencedLock lock = client.lock(a);
+        refused(ErrorCode.GUARD_FAILED, "",
+                () -> client.multi(Op.ifToken(a, lock.token() - 1), Op.create(b, utf8(""))));
         client.multi(Op.ifToken(a, lock.token()), Op.create(b, utf8("2")), Op.write(b, utf8("3")),
                 Op.delete(a));
         assertFalse(lock.isHeld());

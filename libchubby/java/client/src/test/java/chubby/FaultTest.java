@@ -5,6 +5,7 @@ import static chubby.Checks.refused;
 import static chubby.Checks.run;
 import static chubby.Checks.utf8;
 import static chubby.Checks.waitFor;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -113,6 +114,45 @@ class FaultTest {
         };
         refused(ErrorCode.STORAGE_FULL, "the relay refuses", call);
         assertEquals(1, refusals.get());
+    }
+
+    @Test
+    void aWatchIsToldThatItHasMissedChanges() throws Exception {
+        String path = "/ls/local/missed";
+        relay.losesEvents = true;
+        try (DevCell remade = DevCell.start(); ChubbyClient client = connect()) {
+            Watch watch = client.watch(path);
+            try (Members members = client.watchMembers(path)) {
+                client.register(path, "here");
+                assertEquals(List.of(Change.Kind.UNKNOWN),
+                        watch.poll(HANG).stream().map(Change::kind).toList());
+                waitFor("the member", () -> members.current().containsKey("here"));
+            }
+            watch = client.watch("/ls/local/quiet");
+            relay.redirect(remade.servers());
+            assertEquals(List.of(Change.Kind.UNKNOWN),
+                    watch.poll(HANG).stream().map(Change::kind).toList());
+        }
+    }
+
+    @Test
+    void aReductionAfterTheOfferLeavesNoRoom() throws Exception {
+        String path = "/ls/local/reduced";
+        try (ChubbyClient holder = builder.build(); ChubbyClient late = connect()) {
+            FencedSemaphore semaphore = holder.semaphore(path, 2);
+            FencedLock first = semaphore.acquire();
+            assertEquals(path + "/slot-2", semaphore.acquire().path());
+            first.close();
+            relay.passes = request -> {
+                if (request.getOpen().getPath().equals(first.path())) {
+                    assertDoesNotThrow(() ->
+                            run(Checks.TOOL, "semaphore", "--servers", CELL.servers(), path, "1"));
+                }
+                return true;
+            };
+            assertTrue(late.semaphore(path, 2).tryAcquire(Duration.ZERO).isEmpty());
+            assertEquals("0 then 1\n", holder.read(path + "/slots").orElseThrow().text());
+        }
     }
 
     @Test

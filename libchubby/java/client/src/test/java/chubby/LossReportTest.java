@@ -81,6 +81,7 @@ class LossReportTest {
         slot.close();
         term.close();
         first.lock(ROOT + "recovered").close();
+        first.lock(ROOT + "beside-kept");
         first.close();
         run(TOOL, "--servers", cell.servers(), "revoke", "--yes", revoked.path());
         second.lock(ROOT + "beside-revoked");

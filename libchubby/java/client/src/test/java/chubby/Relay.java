@@ -24,6 +24,8 @@ final class Relay implements AutoCloseable {
     /** Decides whether a request is passed on. */
     volatile Predicate<ClientEnvelope> passes = request -> true;
     volatile boolean losesPushes;
+    /** Replaces the events of watches by the one that says that events were lost. */
+    volatile boolean losesEvents;
     volatile boolean answersOldStreams;
     /** Ignores the acquire in an Open, as older cells do. */
     volatile boolean isOlder;
@@ -40,7 +42,7 @@ final class Relay implements AutoCloseable {
 
     private final Threads threads = new Threads();
     private final Cell cell = new Cell(null, threads, "local");
-    private final String replica;
+    private volatile String replica;
     private final Server server;
     private ServerCall<byte[], byte[]> newest;
 
@@ -81,6 +83,12 @@ final class Relay implements AutoCloseable {
             newest.close(Status.UNAVAILABLE, new Metadata());
             newest = null;
         });
+    }
+
+    /** Puts another cell behind the relay's address. */
+    void redirect(String other) {
+        replica = other;
+        cut();
     }
 
     private ServerCall.Listener<byte[]> serve(ServerCall<byte[], byte[]> call, Metadata headers) {
@@ -150,6 +158,9 @@ final class Relay implements AutoCloseable {
             }
         } else if (reply.hasCreateSession()) {
             reply.getCreateSessionBuilder().setReturnWithinMs(returnWithinMs);
+        } else if (losesEvents && reply.getWatch().getEventsCount() > 0) {
+            reply.getWatchBuilder().clearEvents().addEventsBuilder()
+                    .setKind(Wire.EventKind.EVENT_LOST).setRevision(reply.getWatch().getRevision());
         } else if (reply.hasKeepAlive()) {
             Wire.KeepAliveReply.Builder alive =
                     reply.getKeepAliveBuilder().setReturnWithinMs(returnWithinMs);

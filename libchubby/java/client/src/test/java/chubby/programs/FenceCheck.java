@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import chubby.JdbcFence;
 import chubby.StaleTokenException;
+import chubby.TestLock;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
@@ -35,6 +36,27 @@ final class FenceCheck {
                 JdbcFence.enter(db, LOCK + "-other", TOKEN);
                 db.commit();
             }
+            loseBeforeCommit(url);
+        }
+    }
+
+    /** A commit would record the newer token, so that the fence would refuse the older one. */
+    private static void loseBeforeCommit(String url) throws SQLException {
+        TestLock newer = new TestLock(LOCK + "-lost", TOKEN + 1);
+        try (Connection db = DriverManager.getConnection(url)) {
+            assertThrows(StaleTokenException.class, () ->
+                    JdbcFence.transact(db, newer.lock(), tx -> {
+                        // A test lock runs its listeners, which close the connection, in lose().
+                        new Thread(newer::lose).start();
+                        while (newer.lock().isHeld()) {
+                            Thread.yield();
+                        }
+                        return null;
+                    }));
+        }
+        try (Connection db = DriverManager.getConnection(url)) {
+            db.setAutoCommit(false);
+            JdbcFence.enter(db, newer.lock().fenceName(), TOKEN);
         }
     }
 }
