@@ -217,6 +217,33 @@ def stops_everything():
 
 
 @case
+def wrapped_pids():
+    """the same holds after the pids have wrapped around, also for what outlives the command"""
+    def next_pids(last):
+        # The pause puts the later processes into another tick of the kernel's start times.
+        return f"sleep 0.02; echo {last} >/proc/sys/kernel/ns_last_pid"
+
+    cases.needs_permission(*FIRST, "sh", "-c", next_pids(100))
+    # Process 1 outlives the tool, because its exit would kill everything.
+    before = [*FIRST, "sh", "-c", '"$@" 2>&1; echo "status $?"; read x', "sh",
+              "sh", "-c", f'{next_pids(3000)}; sleep 63 & {next_pids(2000)}; exec "$@"', "sh"]
+    script = (f"(sleep 59 &); {next_pids(1000)}; (trap '' TERM; sleep 60 &); (setsid sleep 61 &); "
+              "echo ready; ")
+    for last, options in ("sleep 62; true", []), ("true", ["--wait-for-all"]):
+        p = lock("wrapped", "sh", "-c", script + last, before=before, stdin=subprocess.PIPE,
+                 options=["--kill-after", "100ms", *options])
+        assert p.stdout.readline() == "ready\n"
+        assert not options or "still run" in p.stdout.readline()
+        for seconds in 59, 60, 61, 63:
+            beside.await_below(p.pid, f"sleep {seconds}")
+        lose("wrapped")
+        assert next(line for line in p.stdout if line.startswith("status")) == "status 76\n"
+        left = [words_of(pid) for pid in descendants(p.pid) if name_of(pid) == "sleep"]
+        assert list(filter(None, left)) == ["sleep 63"], left
+        p.communicate("\n", timeout=30)
+
+
+@case
 def nobody_reads():
     """a lost lock stops the command although nobody reads what is said about it"""
     reads, writes = os.pipe()
