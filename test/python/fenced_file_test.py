@@ -1,7 +1,9 @@
 """A FencedFile refuses old tokens, alone and together with `chubby fence`."""
 import contextlib
 import datetime
+import errno
 import fcntl
+import itertools
 import os
 import pathlib
 import random
@@ -170,6 +172,73 @@ def missing_directory():
     """a read that could not keep its token does not look like the read of a missing file"""
     with new_file() as file, raises(OSError, "create its directory"):
         chubby.FencedFile(file.path + "/below").read(6)
+
+
+@case
+def one_place():
+    """each spelling of a path leads to the same file, token and lock, also after a chdir()"""
+    job, start = "/ls/local/job", os.getcwd()
+    with new_file() as file, tempfile.TemporaryDirectory() as elsewhere:
+        room = os.path.dirname(file.path)
+        os.mkdir(f"{room}/below")
+        os.symlink(f"{room}/below", f"{elsewhere}/link")
+        spellings = ("count", "./count", pathlib.Path("count"), "below/../count",
+                     f"{elsewhere}/link/../count",
+                     f"../{os.path.basename(elsewhere)}/link/../count")
+        try:
+            for token, spelling in zip(itertools.count(2, 2), spellings):
+                os.chdir(room)
+                same = chubby.FencedFile(spelling)
+                os.chdir(elsewhere)
+                file.write(hold(job, token), b"new")
+                with raises(chubby.StaleToken):
+                    same.write(token - 1, b"late")
+                with raises(ValueError, "guarded by the lock " + job):
+                    same.read(hold("/ls/local/other", token))
+                assert same.read(token) == b"new"
+                same.write(token + 1, b"newer")
+                with raises(chubby.StaleToken):
+                    file.read(token)
+                assert file.read(token + 1) == b"newer" and os.listdir() == ["link"], spelling
+        finally:
+            os.chdir(start)
+
+
+def fails_at(step, number, code, is_write):
+    """Makes one use of a system call fail. Returns False if the call is not used that often."""
+    def faulty(*arguments):
+        if next(uses) == number:
+            contents.append(path.read_bytes())
+            raise OSError(code, "injected")
+        return real(*arguments)
+
+    module = fcntl if step == "flock" else os
+    real, uses, contents = getattr(module, step), itertools.count(), []
+    with new_file(lock="/ls/local/job") as file:
+        path = pathlib.Path(file.path)
+        file.write(5, b"old")
+        try:
+            with mock.patch.object(module, step, faulty):
+                _ = file.write(6, b"new") if is_write else file.read(6)
+        except OSError as error:
+            assert error.errno == code and contents == [path.read_bytes()], (step, number, error)
+            return True
+    assert not contents, f"use {number} of {step}() failed with {errno.errorcode[code]}, unnoticed"
+    return False
+
+
+@case
+def failed_steps():
+    """a call stops at any system call that fails, and never goes on without the file lock"""
+    faults = [(step, errno.EIO) for step in
+              ("open", "flock", "read", "pread", "pwrite", "fsync", "fdatasync", "rename")]
+    faults += [("flock", code) for code in
+               (errno.ENOLCK, errno.EOPNOTSUPP, errno.ENOSYS, errno.EINVAL, errno.EBADF)]
+    for (step, code), is_write in itertools.product(faults, (False, True)):
+        number = 0
+        while fails_at(step, number, code, is_write):
+            number += 1
+        assert number > 0 or not is_write, f"a write does not use {step}()"
 
 
 @case
