@@ -13,9 +13,9 @@ from lib.raw import pb
 SEVERAL = os.path.join(cells.BUILD, "test", "cell", "several")
 
 
-def several(c, *arguments):
+def several(c, *arguments, **more):
     return subprocess.Popen([SEVERAL, *map(str, arguments)], env=c.env, stdout=subprocess.PIPE,
-                            stderr=subprocess.PIPE, text=True)
+                            stderr=subprocess.PIPE, text=True, **more)
 
 
 def finish(process, timeout=60):
@@ -29,6 +29,18 @@ def one_client():
     """multi, lock_all and set_sequencer do what chubby.h says, and refuse what it does not allow"""
     with cells.Cell(replicas=3) as c:
         finish(several(c, "check"))
+
+
+@case
+def unanswered():
+    """after a release, a deletion or a multi with an unknown outcome, the lock is not held"""
+    with cells.Cell(replicas=1) as c:
+        process = several(c, "unanswered", stdin=subprocess.PIPE)
+        for step in c.pause, c.resume:
+            assert process.stdout.readline() == step.__name__ + "\n", process.communicate()
+            step(1)
+            print(file=process.stdin, flush=True)
+        finish(process)
 
 
 @case

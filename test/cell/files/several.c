@@ -8,6 +8,8 @@
  *   ephemeral has an ephemeral node open by several handles; each line on standard input closes
  *             one, and the end of the input ends the session
  *   lock-all  takes some of a few locks in random order, and finds itself alone inside
+ *   unanswered gives locks up in every way while the cell is paused, and must not count them as
+ *             held; it prints "pause" and "resume", and waits for a line after each
  *
  * The last line on standard output is one JSON object. Exit status 1 if a check failed.
  */
@@ -233,6 +235,8 @@ int main(int argc, char **argv)
 		ephemeral(cell, argv[2], strtol(argv[3], NULL, 10));
 	else if (strcmp(mode, "lock-all") == 0 && argc == 5)
 		lock_all(cell, (int)strtol(argv[2], NULL, 10), argv[3], strtol(argv[4], NULL, 10));
+	else if (strcmp(mode, "unanswered") == 0)
+		check_unanswered();
 	else
 		return 64;
 	chubby_disconnect(cell);

@@ -39,5 +39,7 @@ void check_multi(struct chubby *cell);
 /* ---- several_locks.c */
 void check_lock_all(struct chubby *cell);
 void check_sequencers(struct chubby *cell, struct chubby *other);
+/* ---- several_unanswered.c */
+void check_unanswered(void);
 
 #endif

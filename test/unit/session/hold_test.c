@@ -192,6 +192,32 @@ static void answers_to_several(void **state)
 	assert_int_equal(multi(ops, 3, one, ERROR_NOT_HELD, 3), HOLD_UNSURE);
 }
 
+/* Only the errors that are listed here prove that a request has left the hold alone. */
+static void other_errors_end_the_belief(void **state)
+{
+	const struct wire_multi_op ops[] = {{.kind = WIRE_MULTI_RELEASE, .handle = one},
+					    {.kind = WIRE_MULTI_DELETE, .handle = one}};
+	const struct request release = {.kind = MESSAGE_RELEASE, .handle = one};
+	const struct request deletion = {.kind = MESSAGE_DELETE, .handle = one};
+#define ERROR_VALUE(name, ...) ERROR_##name,
+	static const enum error errors[] = {ERROR_TABLE(ERROR_VALUE)};
+#undef ERROR_VALUE
+
+	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+		const enum error e = errors[i];
+		const bool is_refusal = e == ERROR_INVALID_ARGUMENT || e == ERROR_TOO_LARGE ||
+					e == ERROR_PERMISSION_DENIED || e == ERROR_UNAVAILABLE ||
+					e == ERROR_SEQUENCER_INVALID;
+		const bool keeps_node = is_refusal || e == ERROR_LOCK_HELD ||
+					e == ERROR_NOT_EMPTY || e == ERROR_GENERATION_MISMATCH;
+
+		assert_int_equal(hold_fate(&release, one, e, -1) == HOLD_STANDS, is_refusal);
+		assert_int_equal(hold_fate(&deletion, one, e, -1) == HOLD_STANDS, keeps_node);
+		assert_int_equal(multi(&ops[0], 1, one, e, -1) == HOLD_STANDS, is_refusal);
+		assert_int_equal(multi(&ops[1], 1, one, e, -1) == HOLD_STANDS, is_refusal);
+	}
+}
+
 /* Two releases of one handle: the second is refused because of the first, and both are undone. The
  * same behind an acquire, and behind a deletion. */
 static void refusals_tell_of_the_multi(void **state)
@@ -221,6 +247,7 @@ int main(void)
 		cmocka_unit_test(younger_grants_stay),
 		cmocka_unit_test(answers_to_one),
 		cmocka_unit_test(answers_to_several),
+		cmocka_unit_test(other_errors_end_the_belief),
 		cmocka_unit_test(refusals_tell_of_the_multi),
 	};
 
