@@ -30,20 +30,13 @@ static int highest_first(const void *a, const void *b)
 	return (x->depth - 1 > y->depth - 1) - (x->depth - 1 < y->depth - 1);
 }
 
-/* Tells whether the process is older than the command. The unit of time is long: within it the
- * numbers of processes grow. */
-static bool is_older(const struct process *p, pid_t command, uint64_t started_at)
-{
-	return p->started_at < started_at || (p->started_at == started_at && p->pid < command);
-}
-
 static bool child_is_selected(const struct selection *which, const struct process *p)
 {
 	for (size_t i = 0; i < which->except_count; i++) {
 		if (which->except[i] == p->pid)
 			return false;
 	}
-	return !is_older(p, which->command, which->started_at);
+	return !process_is_older(p, which->command, which->started_at);
 }
 
 /* Returns how far a process is below this one, through a child that counts; 0 if it is not. */

@@ -331,6 +331,18 @@ struct process {
 	uint32_t depth; /* for the user of the list; 0 at first */
 };
 
+/* Fewer processes than this start in one tick of the start times. When the pids wrap around, they
+ * fall by more, because the kernel's default limit is at least 32,768. */
+#define PIDS_PER_TICK_MAX 4096
+
+/* Tells whether the process started before the command. Within one tick, the pids give the order. */
+static inline bool process_is_older(const struct process *p, pid_t command, uint64_t started_at)
+{
+	if (p->started_at != started_at)
+		return p->started_at < started_at;
+	return p->pid < command && command - p->pid < PIDS_PER_TICK_MAX;
+}
+
 /* Reads one process. False if there is no such process, or no /proc. */
 bool process_read(pid_t pid, struct process *ret_process);
 

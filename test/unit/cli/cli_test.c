@@ -12,6 +12,7 @@
 
 #include "admin/admin.h"
 #include "child/child.h"
+#include "child/parts.h"
 #include "common/cli.h"
 #include "files/multi_words.h"
 #include "settings_text.h"
@@ -482,6 +483,19 @@ static void percentiles(void **state)
 	samples_release(&part);
 }
 
+/* A process that counts as older than the command is not stopped when the lock is lost. */
+static void older_processes(void **state)
+{
+	const struct process p = {.pid = 301, .started_at = 7};
+
+	assert_true(process_is_older(&p, 300, 8));
+	assert_true(process_is_older(&p, 302, 7));
+	assert_false(process_is_older(&p, 301, 7));
+	assert_false(process_is_older(&p, 302, 6));
+	/* The pids have wrapped around within the command's first tick. */
+	assert_false(process_is_older(&p, 32767, 7));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -501,6 +515,7 @@ int main(void)
 		cmocka_unit_test(multi_lines_random),
 		cmocka_unit_test(multi_wanted_words),
 		cmocka_unit_test(percentiles),
+		cmocka_unit_test(older_processes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
