@@ -131,7 +131,7 @@ void change_request(struct master *m, struct inbound *in)
 		reply_error(m, in->call, MESSAGE_CHANGE, ERROR_UNAVAILABLE, out_of_order);
 		return;
 	}
-	if (restore_wait_delays_change(m, &e)) {
+	if (restore_wait_delays_change(m, s->guest, &e)) {
 		reply_error(m, in->call, MESSAGE_CHANGE, ERROR_UNAVAILABLE,
 			    restore_wait_explain(m));
 		return;

@@ -81,6 +81,7 @@ void lock_delays_stop(struct lock_delays *d);
 const char *restore_wait_explain(struct master *m);
 /* Returns whether an ENTRY_CHANGE must be sent again later. ZooKeeper's clients build their locks
  * from ephemeral nodes, and the cell cannot tell those from other ephemeral nodes. */
-bool restore_wait_delays_change(const struct master *m, const struct entry *e);
+bool restore_wait_delays_change(const struct master *m, const struct guest *g,
+				const struct entry *e);
 
 #endif

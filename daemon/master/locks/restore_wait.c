@@ -1,8 +1,11 @@
 /* The master's side of the wait after a restore (cell/restore_wait.c). claims/expiry.c ends it. */
 #include "master/master_internal.h"
 
+#include "znode/packed_ops.h"
+
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 int64_t master_restore_wait_ns(const struct master *m)
 {
@@ -28,10 +31,42 @@ const char *restore_wait_explain(struct master *m)
 	return text;
 }
 
-bool restore_wait_delays_change(const struct master *m, const struct entry *e)
+static bool creates_ephemeral(const struct znode_op *op)
 {
-	for (uint32_t i = 0; master_restore_wait_ns(m) > 0 && i < e->change.count; i++) {
-		if (e->change.ops[i].kind == ZNODE_CREATE && e->change.ops[i].ephemeral)
+	return op->kind == ZNODE_CREATE && op->ephemeral;
+}
+
+/* An operation may span parts, so the last part is decoded together with the staged ones. */
+static bool parts_create_ephemeral(struct bytes staged, struct bytes last)
+{
+	uint8_t *whole = mem_alloc(staged.size + last.size);
+	struct bytes rest = {whole, staged.size + last.size};
+	struct znode_op op;
+	bool is_found = false;
+
+	if (staged.size > 0)
+		memcpy(whole, staged.data, staged.size);
+	memcpy(whole + staged.size, last.data, last.size);
+	while (!is_found && packed_ops_next(&rest, &op))
+		is_found = creates_ephemeral(&op);
+	free(whole);
+	return is_found;
+}
+
+bool restore_wait_delays_change(const struct master *m, const struct guest *g,
+				const struct entry *e)
+{
+	const struct change_part *part = &e->change.part;
+
+	if (master_restore_wait_ns(m) == 0)
+		return false;
+	/* The staged parts are complete only when the guest's earlier Changes are applied. */
+	if (part->is_last)
+		return e->change.ordinal != g->ordinal + 1 ||
+		       parts_create_ephemeral(part->offset_bytes > 0 ? g->staged : BYTES_NONE,
+					      part->data);
+	for (uint32_t i = 0; i < e->change.count; i++) {
+		if (creates_ephemeral(&e->change.ops[i]))
 			return true;
 	}
 	return false;

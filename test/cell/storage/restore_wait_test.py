@@ -86,6 +86,19 @@ def zookeeper() -> None:
 
 
 @case
+def zookeeper_large_multi() -> None:
+    """an ephemeral node waits also in a multi that the gateway sends in parts"""
+    with cells.Cell(1, by_hand=True, tls=False) as c:
+        restore(c, f"{WAIT_S}s")
+        with Gateway(c) as gateway:
+            multi = gateway.kazoo().transaction()
+            multi.create("/owner", ephemeral=True)
+            multi.create("/data", bytes(1_045_000))
+            assert multi.commit() == ["/owner", "/data"]
+            assert c.status()["restore_wait_ms"] == 0, cases.violated("granted too early")
+
+
+@case
 def too_short() -> None:
     """the restore warns about leases and lock-delays that its wait does not cover"""
     with cells.Cell(1, by_hand=True) as c:

@@ -877,6 +877,74 @@ static void znodes_have_the_acl_of_their_root(void **state)
 	assert_int_equal(ask(&s->w, bob, &watch)->watch.event_count, 1);
 }
 
+/* Sends the operations as they are if `parts` is 0, or else packed. Returns the last error. */
+static enum error change_in_parts(struct scene *s, const struct znode_op *ops, uint32_t count,
+				  size_t parts)
+{
+	struct client c = client_new(s);
+	uint8_t data[256];
+	const struct bytes packed = {data, packed_ops_bytes(ops, count)};
+	enum error error = ERROR_OK;
+
+	if (parts == 0)
+		return call(s, change_of(&c, ops, count))->error;
+	assert_true(packed.size <= sizeof(data));
+	packed_ops_write(ops, count, data);
+	for (size_t sent = 0; sent < packed.size && error == ERROR_OK;) {
+		struct request r = change_of(&c, NULL, 0);
+
+		r.change.part = packed_ops_part(packed, sent, (packed.size + parts - 1) / parts);
+		sent += r.change.part.data.size;
+		error = call(s, r)->error;
+	}
+	return error;
+}
+
+static void a_restored_cell_delays_an_ephemeral_node_anywhere_in_a_change(void **state)
+{
+	enum { OPS = 4, NOWHERE = OPS };
+	struct scene *s = *state;
+
+	cell_raise_format(s->w.cell, CELL_FORMAT);
+	cell_restore_wait_begin(s->w.cell, 60000);
+	for (size_t parts = 0; parts <= 3; parts++) {
+		for (uint32_t place = 0; place <= NOWHERE; place++) {
+			const uint64_t before = cell_node_count(s->w.cell);
+			struct znode_op ops[OPS] = {OP(CREATE, "/a", .numbered = true),
+						    OP(CHECK, "/"),
+						    OP(CREATE, "/b", .numbered = true),
+						    OP(WRITE, "/")};
+
+			if (place != NOWHERE)
+				ops[place] = OP(CREATE, "/e", .numbered = true, .ephemeral = true);
+			assert_int_equal(change_in_parts(s, ops, OPS, parts),
+					 place == NOWHERE ? ERROR_OK : ERROR_UNAVAILABLE);
+			assert_int_equal(cell_node_count(s->w.cell) - before,
+					 place == NOWHERE ? 2 : 0);
+		}
+	}
+}
+
+/* The master cannot examine parts that are still on their way through the log. */
+static void a_restored_cell_delays_a_last_part_until_it_has_the_others(void **state)
+{
+	const struct znode_op op = OP(CREATE, "/e", .ephemeral = true);
+	struct scene *s = *state;
+	struct client c = client_new(s);
+	uint8_t data[64];
+	const struct bytes packed = {data, packed_ops_bytes(&op, 1)};
+	struct request first = change_of(&c, NULL, 0), last = change_of(&c, NULL, 0);
+
+	cell_raise_format(s->w.cell, CELL_FORMAT);
+	cell_restore_wait_begin(s->w.cell, 60000);
+	packed_ops_write(&op, 1, data);
+	first.change.part = packed_ops_part(packed, 0, packed.size - 1);
+	last.change.part = packed_ops_part(packed, packed.size - 1, 1);
+	s->w.hold = true;
+	(void)send_request(s, first);
+	EXPECT(UNAVAILABLE, call(s, last));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -905,6 +973,8 @@ int main(void)
 		TEST(a_gateway_that_is_far_behind_loses_no_event),
 		TEST(a_watch_of_a_path_loses_only_an_entry_beyond_one_answer),
 		TEST(znodes_have_the_acl_of_their_root),
+		TEST(a_restored_cell_delays_an_ephemeral_node_anywhere_in_a_change),
+		TEST(a_restored_cell_delays_a_last_part_until_it_has_the_others),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
