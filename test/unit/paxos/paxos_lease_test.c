@@ -131,6 +131,70 @@ static void test_grant_is_never_shortened(void **state)
 	one_free(o);
 }
 
+/* Returns when the last of the grants ends that the output reports to the master. */
+static int64_t reported_grants_end_ns(const struct one *o)
+{
+	int64_t end_ns = 0;
+
+	for (uint32_t i = 0; i < o->out->message_count; i++) {
+		const struct paxos_message *m = &o->out->messages[i].message;
+
+		if (m->kind == PAXOS_HEARTBEAT_ACK)
+			end_ns = time_later(end_ns,
+					    (int64_t)m->sequence + time_later(m->lease_ns, L));
+	}
+	return end_ns;
+}
+
+/* Leases of changing lengths, syncs and restarts follow in any order. The acceptor refuses other
+ * candidates during each grant, and would do so after a crash at any moment. */
+static void test_grants_outlive_restarts(void **state)
+{
+	enum { STEPS = 20000 };
+	static int64_t waits_ns[2 * STEPS]; /* by the number of the write */
+	struct one_start disk = {.count = 3, .durable.promised = one_ballot(3, 2)};
+	struct one *o = one_vetted(&disk);
+	int64_t end_ns = 0, longest_ns = 0;
+	uint64_t synced = 0;
+	struct rng rng;
+
+	rng_init(&rng, 1);
+	for (int i = 0; i < STEPS; i++) {
+		const uint64_t action = rng_below(&rng, 10);
+		struct paxos_message m = one_message(PAXOS_HEARTBEAT, 2);
+
+		waits_ns[o->written] = paxos_durable(o->p)->longest_lease_ns;
+		if (action == 0) {
+			const int64_t left_ns = end_ns - o->now_ns;
+
+			one_free(o);
+			o = one_new(&disk);
+			end_ns = o->now_ns + left_ns;
+			synced = 0;
+			one_vet(o);
+		} else if (action <= 4 && synced < o->written) {
+			disk.durable.longest_lease_ns = waits_ns[++synced];
+			one_persist_through(o, synced);
+		} else {
+			m.ballot = disk.durable.promised;
+			m.sequence = (uint64_t)o->now_ns;
+			m.lease_ns = L;
+			m.wanted_ns = L << rng_below(&rng, 4);
+			one_step(o, 2, &m);
+		}
+		end_ns = time_later(end_ns, reported_grants_end_ns(o));
+		longest_ns = time_later(longest_ns, end_ns - o->now_ns);
+		assert_true(end_ns <= o->now_ns + disk.durable.longest_lease_ns);
+		assert_true(end_ns <= o->now_ns + paxos_durable(o->p)->longest_lease_ns);
+		o->now_ns += rng_between(&rng, 1, L);
+		m = one_message(PAXOS_PROBE, 3);
+		one_step(o, 3, &m);
+		assert_true(o->now_ns >= end_ns || !one_sent(o, PAXOS_PROBE_REPLY, 3)->granted);
+	}
+	assert_int_equal(longest_ns, 8 * L);
+	one_free(o);
+}
+
 /* Resigning drops the lease before anybody is released, and tells the successor last. */
 static void test_release_after_the_lease(void **state)
 {
@@ -235,6 +299,7 @@ int main(void)
 		cmocka_unit_test(test_lapses_without_answers),
 		cmocka_unit_test(test_own_acceptor_is_bound),
 		cmocka_unit_test(test_grant_is_never_shortened),
+		cmocka_unit_test(test_grants_outlive_restarts),
 		cmocka_unit_test(test_release_after_the_lease),
 		cmocka_unit_test(test_late_loop),
 		cmocka_unit_test(test_never_overlap_within_drift),

@@ -129,10 +129,15 @@ void one_tick(struct one *o, int64_t pass_ns)
 	one_take(o);
 }
 
+void one_persist_through(struct one *o, uint64_t number)
+{
+	paxos_persisted(o->p, o->now_ns, number);
+	one_take(o);
+}
+
 void one_persist(struct one *o)
 {
-	paxos_persisted(o->p, o->now_ns, o->written);
-	one_take(o);
+	one_persist_through(o, o->written);
 }
 
 const struct paxos_message *one_sent(const struct one *o, enum paxos_kind kind, uint32_t to)

@@ -41,6 +41,7 @@ struct paxos_message one_message(enum paxos_kind kind, uint32_t from);
 void one_step(struct one *o, uint32_t from, struct paxos_message *m);
 void one_tick(struct one *o, int64_t pass_ns);
 void one_persist(struct one *o);
+void one_persist_through(struct one *o, uint64_t number);
 /* The message of that kind to that replica in the last output; NULL: none. */
 const struct paxos_message *one_sent(const struct one *o, enum paxos_kind kind, uint32_t to);
 struct value *one_value(const char *command);

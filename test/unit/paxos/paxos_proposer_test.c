@@ -221,6 +221,46 @@ static void test_promise_needs_all_parts(void **state)
 	one_free(o);
 }
 
+static void promise_part(struct one *o, struct ballot ballot, uint32_t from, bool is_last)
+{
+	struct paxos_message m = promise_of(ballot, from, is_last ? NOTHING : NEW);
+
+	m.slot.n += is_last;
+	m.part = is_last;
+	m.last = is_last;
+	one_step(o, from, &m);
+}
+
+/* A new candidacy discards the reported values, so neither a part nor a whole promise of an earlier
+ * one counts, whether it arrived in time or arrives now. */
+static void test_candidacies_share_no_promise(void **state)
+{
+	for (int parts = 1; parts <= 2; parts++) {
+		struct one_start start = {.count = 5, .durable.promised = one_ballot(2, 3)};
+		struct one *o = one_vetted(&start);
+		struct ballot former, ballot;
+		struct paxos_message m;
+
+		one_prepare(o);
+		former = one_sent(o, PAXOS_PREPARE, 2)->ballot;
+		for (int i = 0; i < parts; i++)
+			promise_part(o, former, 2, i == 1);
+		one_prepare(o);
+		ballot = one_sent(o, PAXOS_PREPARE, 2)->ballot;
+		assert_true(ballot_less(former, ballot));
+		m = promise_of(ballot, 3, NOTHING);
+		one_step(o, 3, &m);
+		promise_part(o, former, 2, false);
+		promise_part(o, ballot, 2, true);
+		assert_int_equal(paxos_role(o->p), PAXOS_CANDIDATE);
+		promise_part(o, ballot, 2, false);
+		promise_part(o, ballot, 2, true);
+		assert_int_equal(paxos_role(o->p), PAXOS_MASTER);
+		assert_true(holds(one_sent(o, PAXOS_ACCEPT, 3)->value, "new"));
+		one_free(o);
+	}
+}
+
 /* Any durable majority chooses: with our disk, or without it. */
 static void test_majority_chooses(void **state)
 {
@@ -532,6 +572,7 @@ int main(void)
 		cmocka_unit_test(test_impossible_promise),
 		cmocka_unit_test(test_catches_up_before_it_proposes),
 		cmocka_unit_test(test_promise_needs_all_parts),
+		cmocka_unit_test(test_candidacies_share_no_promise),
 		cmocka_unit_test(test_majority_chooses),
 		cmocka_unit_test(test_foreign_acknowledgements),
 		cmocka_unit_test(test_gap_apply),

@@ -361,7 +361,8 @@ static void test_away_is_not_forgetful(void **state)
 }
 
 /* A peer vouches for the memory, and tells one slot that it accepted. */
-static void vouch_and_tell(struct one *o, uint32_t from, uint64_t life, struct ballot accepted)
+static void vouch_and_tell_part(struct one *o, uint32_t from, uint64_t life, struct ballot accepted,
+				uint64_t slot, bool is_last)
 {
 	struct paxos_message m = one_message(PAXOS_VERDICT, from);
 
@@ -370,12 +371,45 @@ static void vouch_and_tell(struct one *o, uint32_t from, uint64_t life, struct b
 	one_step(o, from, &m);
 	m = one_message(PAXOS_RECALL, from);
 	m.sequence = life;
-	m.slot.n = 1;
-	m.granted = m.last = true;
+	m.slot.n = slot;
+	m.granted = true;
+	m.last = is_last;
 	m.promised = accepted;
 	m.accepted = mem_zalloc(sizeof(*m.accepted));
-	m.accepted[m.accepted_count++] = (struct paxos_accepted){{1}, accepted, one_value("x")};
+	m.accepted[m.accepted_count++] = (struct paxos_accepted){{slot}, accepted, one_value("x")};
 	one_step(o, from, &m);
+}
+
+static void vouch_and_tell(struct one *o, uint32_t from, uint64_t life, struct ballot accepted)
+{
+	vouch_and_tell_part(o, from, life, accepted, 1, true);
+}
+
+/* A peer may accept more between two questions, so each answer needs all of its own parts. */
+static void test_recall_needs_all_parts(void **state)
+{
+	struct one_start start = {
+		.count = 5,
+		.memory = PAXOS_MEMORY_DOUBTFUL,
+		.durable.promised = one_ballot(3, 2),
+	};
+	struct one *o = one_new(&start);
+	uint64_t life = one_sent(o, PAXOS_GREET, 2)->slot.n;
+
+	(void)state;
+	vouch_and_tell_part(o, 3, life, one_ballot(3, 2), 1, false);
+	vouch_and_tell(o, 2, life, one_ballot(3, 2));
+	one_tick(o, 0);
+	life = one_sent(o, PAXOS_GREET, 3)->slot.n;
+	vouch_and_tell(o, 5, life, one_ballot(3, 2));
+	vouch_and_tell_part(o, 3, life, one_ballot(4, 4), 2, true);
+	assert_int_equal(o->written, 0);
+	vouch_and_tell_part(o, 3, life, one_ballot(4, 4), 1, false);
+	vouch_and_tell_part(o, 3, life, one_ballot(4, 4), 2, true);
+	assert_int_equal(o->written, 1);
+	assert_int_equal(o->out->writes[0].accepted_count, 2);
+	assert_int_equal(o->out->writes[0].accepted[0].ballot.round, 4);
+	one_free(o);
 }
 
 /* After a torn write the disk keeps its last promise until nothing is missing any more, and gets
@@ -486,6 +520,7 @@ int main(void)
 		cmocka_unit_test(test_catching_up_hides_nothing),
 		cmocka_unit_test(test_away_is_not_forgetful),
 		cmocka_unit_test(test_recalled_in_one_write),
+		cmocka_unit_test(test_recall_needs_all_parts),
 		cmocka_unit_test(test_last_leader_left_the_cell),
 	};
 
