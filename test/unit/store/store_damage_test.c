@@ -556,6 +556,52 @@ static void doubt_is_remembered(void **state)
 	fixture_release(&f);
 }
 
+/* Peers prove that the disk went back. Whatever the start had found, and whichever writes share the
+ * commit, every later start is UNSURE until the replica is vetted. */
+static void proven_loss_is_remembered(void **state)
+{
+	for (int is_torn = 0; is_torn <= 1; is_torn++) {
+		struct paxos_write proof = {.unsure = true};
+		struct paxos_recovered r;
+		struct image image;
+		struct fixture f;
+
+		fixture_init(&f);
+		image = image_of_commits(&f, 3);
+		image.size[LOG_WAL] -= is_torn ? 100 : 0;
+		image_put(&f, &image);
+		image_release(&image);
+		assert_int_equal(fixture_memory(&f, &r),
+				 is_torn ? PAXOS_MEMORY_DOUBTFUL : PAXOS_MEMORY_WHOLE);
+		fixture_open(&f);
+		f.persisted = 0;
+		f.number = proof.number = 1;
+		proof.durable = f.durable;
+		store_write(f.store, &proof);
+		fixture_submit(&f, r.newest.n + 1, r.newest.n + 1, 1, 0);
+		fixture_wait(&f);
+		fixture_submit(&f, r.newest.n + 2, r.newest.n + 2, 1, 0);
+		fixture_wait(&f);
+		image = image_take(&f);
+		fixture_close(&f);
+		assert_int_equal(fixture_memory(&f, NULL), PAXOS_MEMORY_UNSURE);
+		/* A torn write after the proof does not lower the mark. */
+		image.size[LOG_WAL] -= 100;
+		image_put(&f, &image);
+		image_release(&image);
+		for (int start = 0; start < 2; start++)
+			assert_int_equal(fixture_memory(&f, &r), PAXOS_MEMORY_UNSURE);
+		fixture_open(&f);
+		store_vetted(f.store);
+		f.number = f.persisted = 0;
+		fixture_submit(&f, r.newest.n + 1, r.newest.n + 1, 1, 0);
+		fixture_wait(&f);
+		fixture_close(&f);
+		assert_int_equal(fixture_memory(&f, NULL), PAXOS_MEMORY_WHOLE);
+		fixture_release(&f);
+	}
+}
+
 /* ---- what the disk cannot read -------------------------------------------------------------- */
 
 static struct {
@@ -683,6 +729,7 @@ int main(void)
 		cmocka_unit_test(files_of_another_replica),
 		cmocka_unit_test(lost_with_a_damaged_state),
 		cmocka_unit_test(doubt_is_remembered),
+		cmocka_unit_test(proven_loss_is_remembered),
 		cmocka_unit_test(unreadable_sectors_are_damage),
 		cmocka_unit_test(read_that_fails_once_is_no_damage),
 	};

@@ -307,6 +307,34 @@ static void state_above_the_log_proves_a_loss(void **state)
 	fixture_release(&f);
 }
 
+/* A start that finds the loss raises the stored mark of an earlier doubt, since the next start may
+ * lack the evidence. */
+static void a_loss_that_a_start_has_found_is_remembered(void **state)
+{
+	struct fixture f;
+
+	fixture_init(&f);
+	fixture_genesis(&f);
+	fixture_open(&f);
+	fixture_submit(&f, 1, 1, 1, 0);
+	fixture_wait(&f);
+	fixture_submit(&f, 2, 2, 1, 0);
+	fixture_wait(&f);
+	fixture_shell("cp -r '%s' '%s/old'", f.directory, f.root);
+	fixture_close(&f);
+	fixture_shell("cd '%s' && cp ../old/log.db* . && truncate -s -100 log.db-wal", f.directory);
+	assert_int_equal(fixture_memory(&f, NULL), PAXOS_MEMORY_DOUBTFUL);
+	fixture_shell("cd '%s' && rm -r ../old && cp -r . ../old && rm -r \"$PWD\"", f.directory);
+	f.number = f.persisted = 0;
+	f.durable = (struct paxos_durable){0};
+	make_saved(&f, 5);
+	fixture_shell("cd '%s' && rm log.db* && cp ../old/log.db* ../old/promise .", f.directory);
+	assert_int_equal(fixture_memory(&f, NULL), PAXOS_MEMORY_UNSURE);
+	fixture_shell("cd '%s' && rm state.db* && cp ../old/state.db* .", f.directory);
+	assert_int_equal(fixture_memory(&f, NULL), PAXOS_MEMORY_UNSURE);
+	fixture_release(&f);
+}
+
 /* Writes `slots` slots with the state saved at `saved`, under a store with these limits. */
 static void run_trimmed(struct fixture *f, const struct store_options *options, uint64_t slots,
 			uint64_t saved, size_t padding)
@@ -589,6 +617,7 @@ int main(void)
 		cmocka_unit_test(damaged_state_is_made_anew),
 		cmocka_unit_test(damaged_state_wal_is_found),
 		cmocka_unit_test(state_above_the_log_proves_a_loss),
+		cmocka_unit_test(a_loss_that_a_start_has_found_is_remembered),
 		cmocka_unit_test(trimming_keeps_slots),
 		cmocka_unit_test(trimming_stops_at_the_state),
 		cmocka_unit_test(trimming_keeps_bytes),
