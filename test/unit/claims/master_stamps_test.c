@@ -159,6 +159,44 @@ static void a_grant_is_undone_unless_another_request_has_followed(void **state)
 	assert_int_equal(cell_claim_count(w->cell), 1);
 }
 
+/* The sender of any later request may rely on the claim, also before the log has that request. */
+static void every_kind_of_later_request_prevents_an_undo(void **state)
+{
+	enum { EXTENSION, REPETITION, NEW_CLAIM, FAILOVER, FOLLOWERS };
+	struct world *w = *state;
+
+	for (int i = 0; i < 2 * FOLLOWERS; i++) {
+		struct request late = request_of(MESSAGE_EXTEND, "a");
+		const int follower = i / 2;
+		struct call_id later;
+
+		late.claim.fencing_token = WIRE_CLAIM_LEAVE_TOKEN;
+		late.claim.undoes = done(w, MESSAGE_CLAIM, "a")->stamp;
+		if (follower == NEW_CLAIM)
+			done(w, MESSAGE_UNCLAIM, "a");
+		if (follower == FAILOVER)
+			world_fail_over(w);
+		w->hold = i % 2 == 1;
+		later = start(w, follower == EXTENSION ? MESSAGE_EXTEND : MESSAGE_CLAIM, "a");
+		assert_int_equal(world_call(w, 1, &late)->error, ERROR_LOCK_LOST);
+		w->hold = false;
+		world_take(w);
+		expect(w, later, ERROR_OK);
+		assert_true(done(w, MESSAGE_UNCLAIM, "a")->unclaim.released);
+	}
+}
+
+static void a_master_undoes_no_grant_of_its_predecessor(void **state)
+{
+	struct world *w = *state;
+	const struct wire_stamp grant = done(w, MESSAGE_CLAIM, "a")->stamp;
+
+	done(w, MESSAGE_EXTEND, "a");
+	world_fail_over(w);
+	undo(w, grant);
+	assert_int_equal(cell_claim_count(w->cell), 1);
+}
+
 static void a_forgotten_claim_stays_protected(void **state)
 {
 	struct claim_change claim = {.id = bytes_of_text("a")}, other = {0};
@@ -192,6 +230,8 @@ int main(void)
 		TEST(a_late_copy_from_before_the_claim_pauses_nothing),
 		TEST(a_failover_voids_all_stamps),
 		TEST(a_grant_is_undone_unless_another_request_has_followed),
+		TEST(every_kind_of_later_request_prevents_an_undo),
+		TEST(a_master_undoes_no_grant_of_its_predecessor),
 		cmocka_unit_test(a_forgotten_claim_stays_protected),
 	};
 
