@@ -101,7 +101,8 @@ static void assert_waits(struct scene *s, struct call_id call, int64_t ns)
 	assert_int_equal(world_answer(&s->w, call)->reply.error, ERROR_OK);
 }
 
-static void scene_begin(struct scene *s)
+/* Creates so many idle sessions between those of the writer and the reader. */
+static void scene_begin_among(struct scene *s, uint32_t idle_sessions)
 {
 	world_new(&s->w);
 	cell_raise_format(s->w.cell, CELL_FORMAT);
@@ -109,10 +110,20 @@ static void scene_begin(struct scene *s)
 	s->writer = world_session(&s->w, 0);
 	s->a = world_open(&s->w, s->writer, "/ls/local/a", 1);
 	s->b = world_open(&s->w, s->writer, "/ls/local/b", 2);
+	s->w.unchecked = idle_sessions > 0;
+	for (uint32_t i = 0; i < idle_sessions; i++) {
+		(void)world_session(&s->w, 0);
+		s->w.answer_count--;
+	}
 	s->reader = (struct reader){.session = world_session(&s->w, 0), .reads = true};
 	assert_true(read_path(&s->w, &s->reader, "/ls/local/a"));
 	keep_alive(&s->w, &s->reader);
 	assert_int_equal(go_on(&s->w, &s->reader)->reply.keep_alive.cache_ns, TERM);
+}
+
+static void scene_begin(struct scene *s)
+{
+	scene_begin_among(s, 0);
 }
 
 static void a_write_waits_for_the_acknowledgement(void **state)
@@ -265,6 +276,76 @@ static void an_operator_waits_for_the_lease(void **state)
 	assert_int_equal(go_on(&s.w, &s.reader)->reply.keep_alive.cache_ns, 0);
 	assert_waits(&s, call, TERM / 4);
 	assert_int_equal(counters(&s.w).cached_copies, 0);
+	world_free(&s.w);
+}
+
+enum incident { NO_INCIDENT, OPERATOR_ENDS_IT, OTHER_READER_RETURNS, OTHER_READER_ENDS, INCIDENTS };
+
+static void silent_reader_check(uint32_t idle_sessions, int failovers, enum incident incident)
+{
+	struct request end = {.kind = MESSAGE_END_SESSION_OF};
+	struct reader other = {.reads = true};
+	struct call_id write;
+	struct scene s;
+
+	scene_begin_among(&s, idle_sessions);
+	if (incident == OTHER_READER_RETURNS || incident == OTHER_READER_ENDS) {
+		other.session = world_session(&s.w, 0);
+		keep_alive(&s.w, &other);
+		assert_int_equal(go_on(&s.w, &other)->reply.keep_alive.cache_ns, TERM);
+	}
+	for (int i = 0; i < failovers; i++)
+		world_fail_over(&s.w);
+	if (incident == OPERATOR_ENDS_IT)
+		end.end_session_of.session = s.reader.session;
+	else if (incident == OTHER_READER_ENDS)
+		end = (struct request){.kind = MESSAGE_END_SESSION, .session = other.session};
+	if (incident == OTHER_READER_RETURNS)
+		keep_alive(&s.w, &other);
+	else if (incident != NO_INCIDENT)
+		(void)world_send(&s.w, 0, &end);
+	write = write_file(&s, s.a, 0);
+	for (int i = 0; i < 9; i++)
+		world_pass(&s.w, TERM / 10);
+	assert_waits(&s, write, TERM / 10);
+	world_free(&s.w);
+}
+
+/* A new master needs three ticks to visit 5,000 sessions, and finds the reader in the last. */
+static void no_write_overtakes_the_lease_of_a_silent_reader(void **state)
+{
+	for (uint32_t idle_sessions = 0; idle_sessions <= 5000; idle_sessions += 5000) {
+		for (int failovers = 0; failovers <= 2; failovers++) {
+			for (enum incident i = NO_INCIDENT; i < INCIDENTS; i++)
+				silent_reader_check(idle_sessions, failovers, i);
+		}
+	}
+}
+
+static void a_log_that_went_back_may_lack_leases_and_names(void **state)
+{
+	struct master_config config = {.self = {1},
+				       .access.open = true,
+				       .may_be_rolled_back = true,
+				       .server_count = 1,
+				       .servers = {{{1}, bytes_of_text("127.0.0.1:7401")}}};
+	struct call_id name;
+	struct scene s;
+
+	world_new(&s.w);
+	cell_raise_format(s.w.cell, CELL_FORMAT);
+	world_begin(&s.w);
+	s.writer = world_session(&s.w, 0);
+	s.a = world_open(&s.w, s.writer, "/ls/local/a", 1);
+	master_free(s.w.master);
+	config.started_ns = s.w.at.now_ns;
+	s.w.master = master_new(&config, s.w.cell);
+	world_begin(&s.w);
+	world_pass(&s.w, TERM / 2);
+	name = create(&s.w, "/ls/local/d");
+	assert_false(is_done(&s, name));
+	assert_waits(&s, write_file(&s, s.a, 0), TERM / 2);
+	assert_true(is_done(&s, name));
 	world_free(&s.w);
 }
 
@@ -660,6 +741,8 @@ int main(void)
 		cmocka_unit_test(the_log_forgets_leases_that_nobody_has),
 		cmocka_unit_test(a_handover_lets_the_leases_end),
 		cmocka_unit_test(an_operator_waits_for_the_lease),
+		cmocka_unit_test(no_write_overtakes_the_lease_of_a_silent_reader),
+		cmocka_unit_test(a_log_that_went_back_may_lack_leases_and_names),
 		cmocka_unit_test(a_death_report_ends_the_wait_for_a_reader),
 		cmocka_unit_test(terms_that_the_log_refuses_come_again),
 		cmocka_unit_test(an_unfinished_upgrade_caches_nothing),
