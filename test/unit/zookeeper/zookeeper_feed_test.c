@@ -3,6 +3,8 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
@@ -20,7 +22,9 @@ static void look_answer(struct gateway *g, const char *path, const struct znode_
 {
 	uint32_t n = 0, count;
 
-	while (!bytes_equal(call_of(g, MESSAGE_LOOK, n)->look.items[0].path, bytes_of_text(path)))
+	/* The request for a further page has no items. */
+	while (call_of(g, MESSAGE_LOOK, n)->look.count == 0 ||
+	       !bytes_equal(call_of(g, MESSAGE_LOOK, n)->look.items[0].path, bytes_of_text(path)))
 		n++;
 	count = call_of(g, MESSAGE_LOOK, n)->look.count;
 	call_answer(g, MESSAGE_LOOK, n, (struct reply){.znodes = {.count = count, .nodes = nodes}});
@@ -142,6 +146,75 @@ static void a_second_gap_does_not_hide_the_first(void **state)
 	gateway_end(g);
 }
 
+/* Answers a step of a resynchronization. The first gap writes the nodes whose names end in an even
+ * digit, and the second gap the others. */
+static void step_answer(struct gateway *g, int gaps)
+{
+	const struct request *r = call_of(g, MESSAGE_LOOK, 0);
+	struct znode_view *nodes = mem_zalloc(r->look.count * sizeof(*nodes));
+
+	for (uint32_t i = 0; i < r->look.count; i++) {
+		const struct bytes path = r->look.items[i].path;
+		const int gap = 1 + path.data[path.size - 1] % 2;
+
+		nodes[i] = old;
+		if (gap <= gaps)
+			nodes[i].contents_generation = (uint64_t)gap * LATER;
+	}
+	call_answer(g, MESSAGE_LOOK, 0,
+		    (struct reply){.znodes = {.count = r->look.count, .nodes = nodes}});
+	free(nodes);
+}
+
+static void a_second_gap_in_any_step_fires_every_watch_once(void **state)
+{
+	enum { WATCHES = 2100, STEPS = 3 };
+
+	(void)state;
+	for (int step = 0; step < STEPS; step++) {
+		struct gateway *g = gateway_start(NULL);
+		struct zookeeper_client *c = client_connected(g);
+		char path[16];
+
+		for (int i = 0; i < WATCHES; i++) {
+			snprintf(path, sizeof(path), "/%d", i);
+			read_send(g, c, ZK_GET_DATA, path);
+			look_answer(g, path, &old);
+			assert_true(client_get(g, c).is_there);
+		}
+		feed_lose(g);
+		for (int i = 0; i < step; i++)
+			step_answer(g, 1);
+		assert_int_equal(call_of(g, MESSAGE_LOOK, 0)->look.count < 100, step == STEPS - 1);
+		feed_lose(g);
+		while (calls_of(g, MESSAGE_LOOK) > 0)
+			step_answer(g, 2);
+		assert_int_equal(g->figures.watches, 0);
+		for (int i = 0; i < WATCHES; i++)
+			gets_event(g, c, WRITTEN);
+		assert_false(client_get(g, c).is_there);
+		assert_end(c, NONE);
+		gateway_end(g);
+	}
+}
+
+static void a_second_gap_repeats_the_walk_of_a_subtree(void **state)
+{
+	static const struct znode_view top = {.instance = 1, .names = {(const uint8_t *)"b", 2}};
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c = follower(g);
+
+	(void)state;
+	feed_lose(g);
+	look_answer(g, "/a", &top);
+	feed_lose(g);
+	look_answer(g, "/a/b", &old);
+	assert_int_equal(calls_of(g, MESSAGE_LOOK), 1);
+	look_answer(g, "/a", &written);
+	assert_end(c, NOT_READY);
+	gateway_end(g);
+}
+
 static void repeated_gaps_do_not_starve_a_request(void **state)
 {
 	struct gateway *g = gateway_start(NULL);
@@ -239,12 +312,37 @@ static void a_snapshot_read_keeps_its_revision_across_a_gap(void **state)
 	gateway_end(g);
 }
 
+/* The pages of a snapshot show the revision of the first one, which precedes the second gap. */
+static void a_second_gap_repeats_a_check_that_is_read_in_pages(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c = follower(g);
+	struct reply last = {.znodes = {.count = 1, .nodes = &old, .page = WIRE_PAGE_LAST}};
+
+	(void)state;
+	feed_lose(g);
+	for (int i = 0; i < 2; i++)
+		call_answer(g, MESSAGE_LOOK, 0, (struct reply){.error = ERROR_TOO_LARGE});
+	last.znodes.snapshot_revision = g->revision;
+	page_answer(g, WIRE_PAGE_SPLIT, &old);
+	feed_lose(g);
+	call_answer(g, MESSAGE_LOOK, 0, last);
+	assert_end(c, NONE);
+	assert_int_equal(calls_of(g, MESSAGE_LOOK), 1);
+	look_answer(g, "/a", &written);
+	assert_end(c, NOT_READY);
+	gateway_end(g);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_time_watches_fire_before_the_next_answer),
 		cmocka_unit_test(a_recursive_watch_survives_only_in_an_unchanged_subtree),
 		cmocka_unit_test(a_second_gap_does_not_hide_the_first),
+		cmocka_unit_test(a_second_gap_in_any_step_fires_every_watch_once),
+		cmocka_unit_test(a_second_gap_repeats_the_walk_of_a_subtree),
+		cmocka_unit_test(a_second_gap_repeats_a_check_that_is_read_in_pages),
 		cmocka_unit_test(a_snapshot_read_keeps_its_revision_across_a_gap),
 		cmocka_unit_test(repeated_gaps_do_not_starve_a_request),
 		cmocka_unit_test(an_urgent_ping_does_not_pass_the_events_of_a_gap),
