@@ -1,6 +1,7 @@
 package chubby_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -45,4 +46,46 @@ func TestClaims(t *testing.T) {
 	err := failure(old.client(t, cell).Claim(ctx, path, time.Hour))
 	is(t, err, chubby.ErrUnsupported)
 	equal(t, strings.Contains(err.Error(), "chubby upgrade finish"), true)
+}
+
+// A grant that arrives after its caller has gone is given back only if nobody else relies on it.
+func TestLateClaimIsUndoneOnlyIfUnused(t *testing.T) {
+	ctx, cell, _, other := start(t)
+	for _, wait := range []time.Duration{0, time.Hour} {
+		for _, use := range []string{"before", "meanwhile", "never"} {
+			t.Run(fmt.Sprint(use, "-", wait), func(t *testing.T) {
+				node, id := fmt.Sprint(key, "-", use, "-", wait), chubby.ClaimID("run")
+				r, withheld := withholdingFirst((*pb.ClientEnvelope).GetClaim)
+				c := r.client(t, cell)
+				var claim *chubby.Claim
+				if use == "before" {
+					claim = must(other.Claim(ctx, node, time.Hour, id))
+				}
+				must(c.Release(ctx, node, "unknown")) // The client gets a current stamp.
+				claiming, giveUp := context.WithCancel(ctx)
+				defer giveUp()
+				claimed := async(func() error {
+					return failure(c.TryClaimFor(claiming, node, time.Hour, wait, id))
+				})
+				late := r.deliver(<-withheld)
+				equal(t, late.GetClaim().GetGrant() != nil, true)
+				giveUp()
+				is(t, <-claimed, context.Canceled)
+				if use == "meanwhile" {
+					claim = must(other.Claim(ctx, node, time.Hour, id))
+				}
+				r.answer(late)
+				if claim == nil {
+					isFree := func() bool { return !must(other.Read(ctx, node)).Locked }
+					eventually(t, "the release", isFree)
+					return
+				}
+				// The client reacts in the background, and these round trips give it time for that.
+				for range 5 {
+					must(c.Write(ctx, path, nil))
+				}
+				is(t, failure(other.CheckSequencer(ctx, claim.Sequencer())), nil)
+			})
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	chubby "chubby.invalid/chubby.git/libchubby/go"
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
@@ -43,6 +44,51 @@ func TestCellRefusesLateGuardedChanges(t *testing.T) {
 	equal(t, string(must(other.Read(ctx, path)).Data), "new")
 }
 
+// A holder that has not heard of its loss cannot change its successor's data by any guarded call.
+func TestFormerHolderChangesNothing(t *testing.T) {
+	ctx, cell, _, other := start(t)
+	r := new(relay)
+	r.losesPushes.Store(true)
+	c := r.client(t, cell)
+	var lock *chubby.Lock
+	var generation int64
+	for name, change := range map[string]func() error{
+		"Write":             func() error { return failure(lock.Write(ctx, path, nil)) },
+		"Write, new file":   func() error { return failure(lock.Write(ctx, path+"-new/file", nil)) },
+		"Write, own node":   func() error { return failure(lock.Write(ctx, key, nil)) },
+		"WriteIf":           func() error { return failure(lock.WriteIf(ctx, path, nil, generation)) },
+		"Delete":            func() error { return lock.Delete(ctx, path) },
+		"Delete, own node":  func() error { return lock.Delete(ctx, key) },
+		"Delete, real name": func() error { return lock.Delete(ctx, lock.FenceName()) },
+		"Client.Delete":     func() error { return c.Delete(lock.Context(), key) },
+		"Client.Delete with a deadline": func() error {
+			limited, cancel := context.WithTimeout(lock.Context(), time.Hour)
+			defer cancel()
+			return c.Delete(limited, key)
+		},
+		"Client.Multi": func() error {
+			return failure(c.Multi(lock.Context(), chubby.OpWrite(path, nil), chubby.OpDelete(key)))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			lock = must(c.Lock(ctx, key, chubby.LockDelay(0)))
+			defer lock.Unlock(ctx)
+			must(0, tool(cell, "revoke", "--yes", key).Run())
+			successor := must(other.Lock(ctx, key))
+			must(successor.Write(ctx, key, []byte("new")))
+			generation = must(successor.Write(ctx, path, []byte("new")))
+			is(t, successor.Unlock(ctx), nil)
+			if err := change(); !errors.Is(err, chubby.ErrStaleToken) {
+				is(t, err, chubby.ErrLockLost)
+			}
+			equal(t, lock.Held(), false)
+			equal(t, string(must(other.Read(ctx, key)).Data), "new")
+			equal(t, string(must(other.Read(ctx, path)).Data), "new")
+			is(t, failure(other.Read(ctx, path+"-new")), chubby.ErrNotFound)
+		})
+	}
+}
+
 func TestDeleteEndsHoldFirst(t *testing.T) {
 	ctx, cell, _, _ := start(t)
 	var lock atomic.Pointer[chubby.Lock]
@@ -60,25 +106,58 @@ func TestDeleteEndsHoldFirst(t *testing.T) {
 	is(t, failure(c.Read(ctx, key)), chubby.ErrNotFound)
 }
 
+// A grant arrives during a delete of its node. However that ends, the caller gets a valid lock.
 func TestGrantWaitsForDelete(t *testing.T) {
 	ctx, cell, _, other := start(t)
-	var seen, pass atomic.Bool
-	c := (&relay{onRequest: func(request *pb.ClientEnvelope) *pb.Error {
-		if request.GetMulti() == nil || pass.Load() {
-			return nil
-		}
-		seen.Store(true)
-		return &pb.Error{Code: pb.Code_UNAVAILABLE}
-	}}).client(t, cell)
-	must(other.Write(ctx, key, nil))
-	deleted := async(func() error { return c.Delete(ctx, key) })
-	eventually(t, "the delete", seen.Load)
-	var lock *chubby.Lock
-	locked := async(func() (err error) { lock, err = c.Lock(ctx, key); return err })
-	eventually(t, "the grant", func() bool { return must(other.Read(ctx, key)).Locked })
-	pass.Store(true)
-	is(t, errors.Join(<-deleted, <-locked), nil)
-	must(other.CheckSequencer(ctx, lock.Sequencer()))
+	for _, ending := range []string{"repeated", "unanswered", "late", "revoked"} {
+		t.Run(ending, func(t *testing.T) {
+			node := key + "-" + ending
+			r, withheld := withholdingFirst((*pb.ClientEnvelope).GetMulti)
+			r.losesPushes.Store(true)
+			c := r.client(t, cell)
+			must(other.Write(ctx, node, nil))
+			deleting, giveUp := context.WithCancel(ctx)
+			defer giveUp()
+			deleted := async(func() error {
+				if ending == "revoked" {
+					return failure(c.Multi(deleting, chubby.IfAbsent(node), chubby.OpDelete(node)))
+				}
+				return c.Delete(deleting, node)
+			})
+			request := <-withheld
+			refuse := func(code pb.Code) {
+				r.answer(&pb.ServerEnvelope{CallId: request.CallId, Error: &pb.Error{Code: code}})
+			}
+			var lock *chubby.Lock
+			locked := async(func() (err error) {
+				lock, err = c.Lock(ctx, node, chubby.LockDelay(0))
+				return err
+			})
+			eventually(t, "the grant", func() bool { return must(c.Read(ctx, node)).Locked })
+			switch ending {
+			case "repeated":
+				refuse(pb.Code_UNAVAILABLE)
+				is(t, <-deleted, nil)
+			case "unanswered":
+				equal(t, r.deliver(request).GetError(), nil)
+				fallthrough
+			case "late":
+				giveUp()
+				is(t, <-deleted, chubby.ErrOutcomeUnknown)
+			case "revoked":
+				must(0, tool(cell, "revoke", "--yes", node).Run())
+				must(c.Read(ctx, node)) // The relay has dropped the news.
+				r.losesPushes.Store(false)
+				refuse(pb.Code_NOT_MASTER) // The client reconnects.
+				is(t, <-deleted, chubby.ErrGuardFailed)
+			}
+			is(t, <-locked, nil)
+			if ending == "late" {
+				r.deliver(request)
+			}
+			is(t, failure(other.CheckSequencer(ctx, lock.Sequencer())), nil)
+		})
+	}
 }
 
 func TestDeleteIfUnused(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -15,13 +16,50 @@ import (
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
 
-// A relay is a proxy for a cell of one replica. It records, changes or refuses single messages.
+// A relay is a proxy for a cell of one replica. It records, changes, delays or refuses messages.
 type relay struct {
 	onRequest func(*pb.ClientEnvelope) *pb.Error
 	onReply   func(*pb.ServerEnvelope) (push *pb.ServerEnvelope)
 
-	mu   sync.Mutex
-	sent []string
+	losesPushes atomic.Bool
+
+	mu       sync.Mutex
+	sent     []string
+	up, down interface{ SendMsg(any) error } // the newest stream
+	diverted sync.Map                        // a channel for the answer, by call ID
+}
+
+// withhold is a result of onRequest: the relay neither passes the request on nor answers it.
+var withhold = new(pb.Error)
+
+// withholdingFirst returns a relay that gives the first request of one kind to the test instead.
+func withholdingFirst[T any](kind func(*pb.ClientEnvelope) *T) (*relay, <-chan *pb.ClientEnvelope) {
+	withheld, isDone := make(chan *pb.ClientEnvelope, 1), false
+	return &relay{onRequest: func(request *pb.ClientEnvelope) *pb.Error {
+		if isDone || kind(request) == nil {
+			return nil
+		}
+		isDone = true
+		withheld <- request
+		return withhold
+	}}, withheld
+}
+
+// deliver sends a withheld request to the cell. The test gets the answer, instead of the client.
+func (r *relay) deliver(request *pb.ClientEnvelope) *pb.ServerEnvelope {
+	reply := make(chan *pb.ServerEnvelope, 1)
+	r.diverted.Store(request.CallId, reply)
+	r.mu.Lock()
+	must(0, r.up.SendMsg(&pb.Lanes{Lanes: []*pb.Lane{lane(request)}}))
+	r.mu.Unlock()
+	return <-reply
+}
+
+// answer sends the answer to a withheld request to the client.
+func (r *relay) answer(reply *pb.ServerEnvelope) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	must(0, r.down.SendMsg(&pb.Lanes{Lanes: []*pb.Lane{lane(reply)}}))
 }
 
 // requests names the requests so far, except those that maintain the session.
@@ -78,7 +116,12 @@ func (r *relay) passRequests(down grpc.ServerStream, up grpc.ClientStream) {
 			if r.onRequest != nil {
 				refusal.Error = r.onRequest(request)
 			}
-			if refusal.Error != nil {
+			if name != "find_master" {
+				r.up, r.down = up, down
+			}
+			if refusal.Error == withhold {
+				continue
+			} else if refusal.Error != nil {
 				_ = down.SendMsg(&pb.Lanes{Lanes: []*pb.Lane{lane(refusal)}})
 			} else {
 				_ = up.SendMsg(&pb.Lanes{Lanes: []*pb.Lane{lane(request)}})
@@ -90,16 +133,28 @@ func (r *relay) passRequests(down grpc.ServerStream, up grpc.ClientStream) {
 
 func (r *relay) passReplies(up grpc.ClientStream, down grpc.ServerStream) {
 	for message := new(pb.Lanes); up.RecvMsg(message) == nil; {
-		for i, part := range message.Lanes {
-			if reply := new(pb.ServerEnvelope); r.onReply != nil {
-				push := r.onReply(must(reply, proto.Unmarshal(part.Envelope, reply)))
-				if message.Lanes[i] = lane(reply); push != nil {
-					message.Lanes = append(message.Lanes, lane(push))
+		passed := new(pb.Lanes)
+		for _, part := range message.Lanes {
+			reply := new(pb.ServerEnvelope)
+			must(0, proto.Unmarshal(part.Envelope, reply))
+			if taker, ok := r.diverted.LoadAndDelete(reply.CallId); ok {
+				taker.(chan *pb.ServerEnvelope) <- reply
+			} else if reply.CallId == 0 && r.losesPushes.Load() {
+				continue
+			} else if r.onReply == nil {
+				passed.Lanes = append(passed.Lanes, part)
+			} else {
+				push := r.onReply(reply)
+				if passed.Lanes = append(passed.Lanes, lane(reply)); push != nil {
+					passed.Lanes = append(passed.Lanes, lane(push))
 				}
 			}
 		}
+		if len(passed.Lanes) == 0 {
+			continue
+		}
 		r.mu.Lock()
-		_ = down.SendMsg(message)
+		_ = down.SendMsg(passed)
 		r.mu.Unlock()
 	}
 }
