@@ -6,12 +6,15 @@ import static chubby.Checks.run;
 import static chubby.Checks.waitFor;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import chubby.internal.Wire;
 import chubby.testing.DevCell;
 import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.AutoClose;
@@ -22,6 +25,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(90)
 class ClaimTest {
     private static final Duration HOUR = Duration.ofHours(1);
+    private static final ClaimOptions RUN = ClaimOptions.exclusive().withId("run");
     @AutoClose
     private static final DevCell CELL = DevCell.start();
 
@@ -65,6 +69,46 @@ class ClaimTest {
         client.delete(lock.path());
         assertTrue(wait.get().token() > lock.token());
         assertEquals(lock.fenceName(), wait.get().fenceName());
+    }
+
+    /** Interrupts a call that the cell has granted, and returns the answer that it has missed. */
+    private static Wire.ServerEnvelope missGrant(Relay relay, ChubbyClient caller, String path,
+            Duration wait) throws Exception {
+        caller.release(path, "unknown"); // The client gets a current stamp.
+        CompletableFuture<Wire.ClientEnvelope> request =
+                relay.withholdFirst(Wire.ClientEnvelope::hasClaim);
+        FutureTask<?> call = new FutureTask<>(() -> caller.tryClaim(path, HOUR, wait, RUN));
+        Thread thread = new Thread(call);
+        thread.start();
+        Wire.ServerEnvelope answer = relay.deliver(request.get());
+        assertTrue(answer.getClaim().hasGrant(), answer::toString);
+        thread.interrupt();
+        assertInstanceOf(InterruptedException.class,
+                assertThrows(ExecutionException.class, call::get).getCause());
+        return answer;
+    }
+
+    @Test
+    void lateGrantIsUndoneOnlyIfUnused() throws Exception {
+        try (Relay relay = new Relay(CELL.servers());
+                ChubbyClient caller = builder().servers(relay.address()).build()) {
+            for (Duration wait : List.of(Duration.ZERO, HOUR)) {
+                for (String use : List.of("before", "meanwhile", "never")) {
+                    String path = "/ls/local/used-" + use + "-" + wait.toHours();
+                    if (use.equals("before")) {
+                        client.claim(path, HOUR, RUN);
+                    }
+                    Wire.ServerEnvelope late = missGrant(relay, caller, path, wait);
+                    if (use.equals("meanwhile")) {
+                        client.claim(path, HOUR, RUN);
+                    }
+                    relay.reply(late);
+                    caller.ping(HANG); // The client has reacted, and the change follows that.
+                    caller.write(path + "-barrier", new byte[0]);
+                    assertEquals(!use.equals("never"), client.release(path, "run"), path);
+                }
+            }
+        }
     }
 
     @Test

@@ -6,6 +6,8 @@ import static chubby.Checks.utf8;
 import static chubby.Checks.waitFor;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import chubby.internal.Wire;
@@ -13,13 +15,17 @@ import chubby.internal.Wire.ClientEnvelope;
 import chubby.testing.DevCell;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.function.ThrowingConsumer;
 
 /** Guarded changes need the lock, and a deletion never leaves a lock that seems to be held. */
 @Timeout(180)
@@ -47,21 +53,41 @@ class GuardTest {
         relay.close();
     }
 
-    @Test
-    void theCellRefusesAHolderThatHasNotHeardOfItsLoss() throws Exception {
-        FencedLock writer = client.lock(path, LockOptions.shared());
-        FencedLock deleter = client.lock(path, LockOptions.shared());
-        long first = writer.write(file, utf8("one"));
-        writer.write(file, utf8("two"), first);
-        refused(ErrorCode.GENERATION_MISMATCH, "", () -> writer.write(file, utf8("old"), first));
-        refused(ErrorCode.WRONG_CELL, "", () -> writer.write("/ls/tokyo/x", utf8("")));
-        relay.losesPushes = true;
+    private void revoke() throws IOException {
         Checks.run(Checks.TOOL, "revoke", "--servers", CELL.servers(), "--timeout", "60s", "--yes",
                 path);
-        refused(ErrorCode.LOCK_LOST, "no longer held", () -> writer.write(file, utf8("stale")));
-        refused(ErrorCode.LOCK_LOST, "no longer held", () -> deleter.delete(file));
-        assertFalse(writer.isHeld());
-        assertEquals("two", other.read(file).orElseThrow().text());
+    }
+
+    @Test
+    void theCellRefusesAHolderThatHasNotHeardOfItsLoss() throws Exception {
+        FencedLock writer = client.lock(path);
+        long first = writer.write(file, utf8("one"));
+        long second = writer.write(file, utf8("two"), first);
+        refused(ErrorCode.GENERATION_MISMATCH, "", () -> writer.write(file, utf8("old"), first));
+        refused(ErrorCode.WRONG_CELL, "", () -> writer.write("/ls/tokyo/x", utf8("")));
+        writer.write(path, utf8("kept"));
+        writer.close();
+        relay.losesPushes = true;
+        List<ThrowingConsumer<FencedLock>> changes = List.of(
+                lock -> lock.write(file, utf8("stale")),
+                lock -> lock.write(file, utf8("stale"), second),
+                lock -> lock.write(path + "-new/file", utf8("stale")),
+                lock -> lock.write(path, utf8("stale")),
+                lock -> lock.delete(file),
+                lock -> lock.delete(path),
+                lock -> lock.delete(lock.fenceName()));
+        for (ThrowingConsumer<FencedLock> change : changes) {
+            for (LockOptions mode : List.of(LockOptions.exclusive(), LockOptions.shared())) {
+                try (FencedLock lock = client.lock(path, mode.withLockDelay(Duration.ZERO))) {
+                    revoke();
+                    refused(ErrorCode.LOCK_LOST, "no longer held", () -> change.accept(lock));
+                    assertFalse(lock.isHeld());
+                }
+            }
+            assertEquals("two", other.read(file).orElseThrow().text());
+            assertEquals("kept", other.read(path).orElseThrow().text());
+            assertTrue(other.read(path + "-new").isEmpty());
+        }
     }
 
     @Test
@@ -94,8 +120,7 @@ class GuardTest {
     @Test
     void aGrantDuringADeletionIsNotDelivered() throws Exception {
         client.write(path, utf8(""));
-        CompletableFuture<ClientEnvelope> dropped = new CompletableFuture<>();
-        relay.passes = request -> !request.hasMulti() || !dropped.complete(request);
+        CompletableFuture<ClientEnvelope> dropped = relay.withholdFirst(ClientEnvelope::hasMulti);
         FencedLock holder = other.lock(path);
         CompletableFuture<FencedLock> next = client.lockAsync(path, PLAIN.withOwner("patient"));
         waitFor("the waiter", () -> Checks.run(Checks.TOOL, "who", "--servers", CELL.servers(),
@@ -109,6 +134,87 @@ class GuardTest {
         relay.refuse(dropped.get(), Wire.Code.UNAVAILABLE);
         assertTrue(deletion.get());
         assertTrue(other.checkSequencer(next.get().sequencer()).isPresent());
+    }
+
+    /** A deletion that the relay withholds, and a grant for its node that has arrived since. */
+    private final class Overlap {
+        private final Thread thread;
+        private final FutureTask<?> deletion;
+        private final ClientEnvelope request;
+        private final CompletableFuture<FencedLock> grant;
+
+        Overlap(ChubbyClient deleter, Callable<?> call) throws Exception {
+            other.write(path, utf8(""));
+            deleter.ping(HANG);
+            relay.losesPushes = true;
+            CompletableFuture<ClientEnvelope> first = relay.withholdFirst(ClientEnvelope::hasMulti);
+            deletion = new FutureTask<>(call);
+            thread = new Thread(deletion);
+            thread.start();
+            request = first.get();
+            grant = deleter.lockAsync(path, PLAIN);
+            waitFor("the grant", () -> !other.contenders(path).isEmpty());
+            deleter.ping(HANG); // Its answer follows the grant.
+        }
+
+        Throwable failure() {
+            return assertThrows(ExecutionException.class, deletion::get).getCause();
+        }
+
+        void interrupt() {
+            thread.interrupt();
+            assertInstanceOf(InterruptedException.class, failure());
+        }
+
+        void deliverAfterGrant() throws Exception {
+            grant.get();
+            relay.deliver(request);
+        }
+
+        void assertGrantIsValid() throws Exception {
+            assertTrue(other.checkSequencer(grant.get().sequencer()).isPresent(),
+                    "the application has a lock that the cell does not know");
+        }
+    }
+
+    @Test
+    void anInterruptedDeletionMayHaveBeenApplied() throws Exception {
+        Overlap overlap = new Overlap(client, () -> client.delete(path));
+        assertFalse(relay.deliver(overlap.request).hasError());
+        overlap.interrupt();
+        overlap.assertGrantIsValid();
+    }
+
+    @Test
+    void anInterruptedDeletionMayArriveLate() throws Exception {
+        Overlap overlap = new Overlap(client,
+                () -> client.multi(Op.ifExists(path), Op.delete(path)));
+        overlap.interrupt();
+        overlap.deliverAfterGrant();
+        overlap.assertGrantIsValid();
+    }
+
+    @Test
+    void aDeletionThatHasTimedOutMayArriveLate() throws Exception {
+        try (ChubbyClient hasty = CELL.client().servers(relay.address()).lease(HANG)
+                .connectTimeout(HANG).callTimeout(Duration.ofSeconds(2)).build()) {
+            Overlap overlap = new Overlap(hasty, () -> hasty.delete(path));
+            assertEquals(ErrorCode.OUTCOME_UNKNOWN, ((ChubbyException) overlap.failure()).code());
+            overlap.deliverAfterGrant();
+            overlap.assertGrantIsValid();
+        }
+    }
+
+    @Test
+    void aWithheldGrantMayBeRevokedUnheard() throws Exception {
+        Overlap overlap = new Overlap(client,
+                () -> client.multi(Op.ifAbsent(path), Op.delete(path)));
+        revoke();
+        client.ping(HANG); // The relay has dropped the news.
+        relay.losesPushes = false;
+        relay.cut();
+        assertEquals(ErrorCode.GUARD_FAILED, ((ChubbyException) overlap.failure()).code());
+        overlap.assertGrantIsValid();
     }
 
     @Test

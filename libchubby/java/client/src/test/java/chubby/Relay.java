@@ -16,10 +16,11 @@ import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 
-/** Stands before a cell of one replica, and lets a test lose or refuse single messages. */
+/** Stands before a cell of one replica, and lets a test lose, delay or refuse single messages. */
 final class Relay implements AutoCloseable {
     /** Decides whether a request is passed on. */
     volatile Predicate<ClientEnvelope> passes = request -> true;
@@ -45,6 +46,7 @@ final class Relay implements AutoCloseable {
     private volatile String replica;
     private final Server server;
     private ServerCall<byte[], byte[]> newest;
+    private Link newestLink;
 
     Relay(String replica) throws IOException {
         this.replica = replica;
@@ -73,6 +75,25 @@ final class Relay implements AutoCloseable {
         });
     }
 
+    /** Gives the first matching request to the test, instead of passing it on. */
+    CompletableFuture<ClientEnvelope> withholdFirst(Predicate<ClientEnvelope> matches) {
+        CompletableFuture<ClientEnvelope> withheld = new CompletableFuture<>();
+        passes = request -> !matches.test(request) || !withheld.complete(request);
+        return withheld;
+    }
+
+    /** Sends a withheld request to the cell. Returns the answer, which the client does not get. */
+    ServerEnvelope deliver(ClientEnvelope request) throws Exception {
+        CompletableFuture<ServerEnvelope> reply = new CompletableFuture<>();
+        cell.run(() -> newestLink.send(request.toBuilder(), reply::complete));
+        return reply.get().toBuilder().setCallId(request.getCallId()).build();
+    }
+
+    /** Sends the answer to a withheld request to the client. */
+    void reply(ServerEnvelope reply) {
+        cell.run(() -> answer(newest, reply.toBuilder()));
+    }
+
     /** Leaves the existing streams open, but never answers on them again. */
     void mute() {
         cell.run(() -> newest = null);
@@ -96,6 +117,7 @@ final class Relay implements AutoCloseable {
                 why -> { });
         cell.run(() -> {
             newest = call;
+            newestLink = link;
             link.onPush = push -> {
                 if (!losesPushes) {
                     answer(call, push.toBuilder());
