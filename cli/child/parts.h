@@ -335,7 +335,7 @@ struct process {
  * fall by more, because the kernel's default limit is at least 32,768. */
 #define PIDS_PER_TICK_MAX 4096
 
-/* Tells whether the process started before the command. Within one tick, the pids give the order. */
+/* Tells whether the process started before the command. Within one tick, the pids decide. */
 static inline bool process_is_older(const struct process *p, pid_t command, uint64_t started_at)
 {
 	if (p->started_at != started_at)
