@@ -58,12 +58,14 @@ static int put_report(const struct cli *c, uint64_t generation)
 static int put_value(const struct cli *c, struct chubby_handle *h, const void *context)
 {
 	const struct value *v = context;
-	uint64_t expected = options.generation, generation;
+	uint64_t expected = 0, generation;
 	struct chubby_error e;
 	int status = v->is_guess && v->size == 0 ? check_nothing(c, h, &expected) : 0;
 
 	if (status != 0)
 		return status;
+	if (options.generation != 0)
+		expected = options.generation;
 	if (chubby_set(h, v->data, v->size, expected, &generation, &e) != CHUBBY_OK)
 		return refused(&e);
 	return put_report(c, generation);

@@ -1,6 +1,7 @@
 """What scripts, crontabs and units do with `chubby`, and would not notice: a lock taken twice, a
 variable that is not set, a password among the arguments, a socket that is not the command's."""
 import glob
+import json
 import os
 import signal
 import socket
@@ -103,6 +104,29 @@ def values_from_input():
         path = "/ls/local/new" if "new" in text else "/ls/local/in"
         assert (r.returncode, r.stderr) == (0, ""), (text, r)
         assert CELL.chubby("cat", path).stdout == want, text
+
+
+@case
+def stale_generation():
+    """`chubby put --generation` writes only that generation, wherever the value comes from"""
+    def generation():
+        return json.loads(CELL.chubby("stat", "--json", path).stdout)["contents_generation"]
+
+    def put(number, value):
+        return script(f"chubby put --generation {number} {path} {value}")
+
+    path, values = "/ls/local/swapped", ("", "-", "''", "new", "<<END\nnew\nEND")
+    CELL.chubby("put", path, "old")
+    for value in values:
+        stale = generation()
+        CELL.chubby("put", path, "")
+        current = generation()
+        r = put(stale, value)
+        assert r.returncode == 1 and f"it is {current} now" in r.stderr, (value, r)
+        assert put(current, value).returncode == 0, value
+    stale = generation()
+    CELL.chubby("rm", path)
+    assert [put(stale, value).returncode for value in values] == [2] * len(values)
 
 
 def holder(path, *command, options=()):
