@@ -99,6 +99,33 @@ void check_lock_all(struct chubby *cell)
 
 /* ---- sequencers ----------------------------------------------------------------------------- */
 
+/* The sequencer of `h` binds a multi, whatever stands before and behind its operation. */
+static void every_multi(struct chubby *cell, struct chubby_handle *h, enum chubby_code expected)
+{
+	struct chubby_handle *unbound = opened(cell, "/ls/local/unbound");
+	const struct chubby_op kinds[] = {
+		{.kind = CHUBBY_GUARD_EXISTS, .handle = h},
+		{.kind = CHUBBY_GUARD_EXISTS, .handle = unbound},
+		{.kind = CHUBBY_GUARD_EXISTS, .path = "/ls/local/unbound"},
+		{.kind = CHUBBY_OP_WRITE, .handle = h},
+		{.kind = CHUBBY_OP_WRITE, .handle = unbound},
+		{.kind = CHUBBY_OP_WRITE, .path = "/ls/local/unbound"},
+	};
+	static const int orders[][3] = {{0, 1, 4}, {0, 2, 5}, {1, 0, 5}, {2, 0, 4},
+					{1, 3, 5}, {2, 3, 4}, {1, 2, 3}, {0, 2, 3}};
+
+	for (size_t i = 0; i < sizeof(orders) / sizeof(orders[0]); i++) {
+		const struct chubby_op ops[] = {kinds[orders[i][0]], kinds[orders[i][1]],
+						kinds[orders[i][2]]};
+		struct chubby_call *call;
+
+		WANT(expected, chubby_multi(cell, ops, 3, NULL, NULL, &e));
+		WANT(CHUBBY_OK, chubby_multi_start(cell, ops, 3, NULL, NULL, &call, &e));
+		WANT(expected, chubby_multi_finish(call, NULL, NULL, &e));
+	}
+	chubby_close(unbound);
+}
+
 static void every_call(struct chubby *cell, struct chubby_handle *h, struct chubby_handle *dir,
 		       enum chubby_code expected)
 {
@@ -115,6 +142,7 @@ static void every_call(struct chubby *cell, struct chubby_handle *h, struct chub
 	WANT(expected, chubby_stat(h, &st, &e));
 	WANT(expected, chubby_set(h, "s", 1, 0, NULL, &e));
 	WANT(expected, chubby_multi(cell, &op, 1, NULL, &at, &e));
+	every_multi(cell, h, expected);
 	WANT(expected, chubby_acquire(h, NULL, &e));
 	WANT(expected, chubby_release(h, &e));
 	WANT(expected, chubby_read_dir(dir, &d, &e));
@@ -138,7 +166,7 @@ void check_sequencers(struct chubby *cell, struct chubby *other)
 	struct chubby_handle *dir;
 	struct chubby_lock *lock;
 	char *sequencer, *text;
-	struct chubby_op two[2];
+	struct chubby_op ops[3];
 	size_t at;
 
 	WANT(CHUBBY_OK, chubby_open(cell, "/ls/local", CHUBBY_READ, NULL, 0, &dir, NULL, &e));
@@ -151,18 +179,22 @@ void check_sequencers(struct chubby *cell, struct chubby *other)
 	WANT(CHUBBY_OK, chubby_set(h, "before", 6, 0, NULL, &e));
 	chubby_unlock(lock);
 	every_call(cell, h, dir, CHUBBY_SEQUENCER_INVALID);
+	WANT(CHUBBY_SEQUENCER_INVALID, chubby_delete(h, &e));
 	text = contents(free_one); /* another handle is not bound, and nothing was changed */
 	MUST(strcmp(text, "before") == 0);
 	free(text);
 	/* One multi is bound to one sequencer. */
 	WANT(CHUBBY_OK, chubby_lock(other, "/ls/local/guard", NULL, &lock, &e));
 	WANT(CHUBBY_OK, chubby_set_sequencer(free_one, chubby_lock_sequencer(lock), &e));
-	two[0] = (struct chubby_op){.kind = CHUBBY_GUARD_EXISTS, .handle = h};
-	two[1] = (struct chubby_op){.kind = CHUBBY_GUARD_EXISTS, .handle = free_one};
-	WANT(CHUBBY_INVALID_ARGUMENT, chubby_multi(cell, two, 2, NULL, &at, &e));
+	ops[0] = (struct chubby_op){.kind = CHUBBY_GUARD_EXISTS, .handle = h};
+	ops[1] = ops[2] = (struct chubby_op){.kind = CHUBBY_GUARD_EXISTS, .handle = free_one};
+	WANT(CHUBBY_INVALID_ARGUMENT, chubby_multi(cell, ops, 2, NULL, &at, &e));
 	MUST(at == 1);
+	ops[1] = (struct chubby_op){.kind = CHUBBY_GUARD_EXISTS, .path = "/ls/local/bound"};
+	WANT(CHUBBY_INVALID_ARGUMENT, chubby_multi(cell, ops, 3, NULL, &at, &e));
+	MUST(at == 2);
 	WANT(CHUBBY_OK, chubby_set_sequencer(h, NULL, &e));
-	WANT(CHUBBY_OK, chubby_multi(cell, two, 2, NULL, &at, &e));
+	WANT(CHUBBY_OK, chubby_multi(cell, ops, 3, NULL, &at, &e));
 	WANT(CHUBBY_OK, chubby_set_sequencer(dir, NULL, &e));
 	every_call(cell, h, dir, CHUBBY_OK);
 	chubby_unlock(lock);
