@@ -227,7 +227,87 @@ static uint64_t extend(struct scene *s, uint64_t token)
 					    .fencing_token = token}};
 
 	return session_call(s->c.s, s->c.now,
-			    &(struct session_request){.request = &r, .deadline_ns = TIME_NEVER});
+			    &(struct session_request){.request = &r,
+						      .deadline_ns = TIME_NEVER,
+						      .context = s});
+}
+
+enum attempt {
+	ATTEMPT_FIRST,
+	ATTEMPT_HELD,
+	ATTEMPT_HELD_BRIEFLY,
+	ATTEMPT_AFTER_FAILOVER,
+	ATTEMPT_EXTENSION,
+	ATTEMPT_COUNT,
+};
+
+/* Brings a call to the moment at which it has sent this attempt. */
+static void attempt_send(struct scene *s, enum attempt a)
+{
+	if (a == ATTEMPT_EXTENSION) {
+		s->call = extend(s, 7);
+		look(&s->c);
+		return;
+	}
+	claim(s, a == ATTEMPT_HELD_BRIEFLY ? 300 * MS : TIME_NEVER, TIME_NEVER, false);
+	if (a == ATTEMPT_FIRST)
+		return;
+	at(&s->c, 100 * MS);
+	answer(s, false);
+	if (a == ATTEMPT_AFTER_FAILOVER) {
+		s->l = fail_over(&s->c, s->l, "e:5", 4);
+		kept_alive(&s->c, &s->l, 0, LEASE, 4);
+	}
+	assert_int_equal(hold_ns(s) > 0, a != ATTEMPT_AFTER_FAILOVER);
+}
+
+/* Runs every timer on the way. The master confirms each time that it is still the master. */
+static void time_pass(struct scene *s, int64_t until_ns)
+{
+	const uint64_t epoch = s->c.s->epoch.n;
+
+	while (s->c.now < until_ns) {
+		const struct session_action *question;
+
+		at(&s->c, time_earlier(session_next_tick(s->c.s), until_ns) - s->c.now);
+		question = find(&s->c, SESSION_ASK);
+		if (question != NULL)
+			answer_question(&s->c, question->question, epoch == 3 ? "c:3" : "e:5",
+					epoch);
+	}
+}
+
+static void late_answer_check(enum attempt a, int64_t delay_ns)
+{
+	const struct reply r = {.kind = a == ATTEMPT_EXTENSION ? MESSAGE_EXTEND : MESSAGE_CLAIM,
+				.claim = {.grant = a_grant(),
+					  .held_ns = delay_ns / 4,
+					  .left_ns = LIFE}};
+	const struct session_action *result;
+	struct scene *s;
+	int64_t sent_ns;
+	void *state;
+
+	set_up(&state);
+	s = state;
+	attempt_send(s, a);
+	sent_ns = s->c.now;
+	time_pass(s, sent_ns + delay_ns);
+	message(&s->c, s->l.link, s->call, &r);
+	result = done(&s->c, s);
+	assert_non_null(result);
+	assert_int_equal(s->c.now + result->reply.claim.held_ns + result->reply.claim.left_ns,
+			 lease_end(sent_ns, r.claim.held_ns + LIFE, DRIFT_PPM_DEFAULT));
+	tear_down(&state);
+}
+
+/* The delays reach beyond the longest hold, after which a held call is overdue. */
+static void no_delay_of_an_answer_adds_time(void **state)
+{
+	(void)state;
+	for (enum attempt a = 0; a < ATTEMPT_COUNT; a++)
+		for (int64_t delay_ns = 0; delay_ns <= 6400 * MS; delay_ns += 400 * MS)
+			late_answer_check(a, delay_ns);
 }
 
 /* The callers of an HTTP gateway share one session, so a burst must not delay another's Extend. */
@@ -257,6 +337,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(time_counts_from_sending),
+		cmocka_unit_test(no_delay_of_an_answer_adds_time),
 		TEST(repeats_until_the_wait_ends),
 		TEST(survives_failover_and_deletion),
 		TEST(notices_a_silent_master),
