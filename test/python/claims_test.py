@@ -1,7 +1,12 @@
 """The parts of claims that are specific to Python. test/conformance/claims_test.py has the rest."""
 import asyncio
 import datetime
+import json
+import os
+import pathlib
 import pickle
+import subprocess
+from unittest import mock
 
 import world
 import chubby
@@ -10,6 +15,26 @@ from world import Behind, path, raises, wait_for
 
 from lib import cases
 from lib.cases import case
+
+# This program prints the seconds that its claims have left, after each sleep of its machine.
+SLEEPER = """
+import asyncio, ctypes, os, struct, sys, chubby, chubby.aio
+from chubby._native import lib, pointer
+async def in_task():
+    async with chubby.aio.Client() as client:
+        return await client.extend(sys.argv[1], "a", 3600)
+with chubby.Client() as client:
+    claims = [client.claim(sys.argv[1], 3600, id="a"), client.extend(sys.argv[1], "a", 3600),
+              asyncio.run(in_task())]
+    in_c = pointer()
+    assert lib.chubby_claim_extend(client._session.cell, sys.argv[1].encode(), b"a",
+                                   ctypes.c_int64(3600_000), ctypes.c_uint64(0),
+                                   ctypes.byref(in_c), None) == 0
+for slept_s in 0, 1800, 3600:
+    with open(os.environ["SLEEP_SHIM_FILE"], "r+b") as f:
+        f.write(struct.pack("q", slept_s))
+    print([each.remaining for each in claims] + [lib.chubby_claim_left_ms(in_c) / 1000])
+"""
 
 client = chubby.Client()
 
@@ -36,6 +61,21 @@ def handed_over():
     file.write(client.claim(name, 60), b"new")
     with raises(chubby.StaleToken):
         file.write(copy, b"old")
+
+
+@case
+def sleeping_machine():
+    """the time that a claim has left includes a system sleep, in Python and in C"""
+    shim, slept = world.cell.path("sleep_shim.so"), pathlib.Path(world.cell.path("slept"))
+    subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", shim,
+                    f"{world.cells.TOP}/test/conformance/sleep_shim.c"], check=True)
+    slept.write_bytes(bytes(8))
+    with mock.patch.dict(os.environ, LD_PRELOAD=shim, SLEEP_SHIM_FILE=str(slept)):
+        sleeper = world.python(SLEEPER, path())
+    rounds = [json.loads(line) for line in world.ended(sleeper)[0].splitlines()]
+    assert len(rounds) == 3, rounds
+    for most_s, left in zip((3600, 1800, 0), rounds):
+        assert all(0.9 * most_s <= each <= most_s for each in left), (most_s, left)
 
 
 @case

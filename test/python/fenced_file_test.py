@@ -39,6 +39,29 @@ with chubby.Client(lease=3) as client, client.lock(sys.argv[1], lock_delay=0) as
         print("refused")
         sys.exit(3)
 """
+# The limit cuts the only write short, or the last of several, or one in the middle.
+CRAMPED = """
+import ctypes, errno, resource, subprocess, sys, chubby
+from chubby._native import lib, size, u64
+path, tool = sys.argv[1:]
+def in_python(data):
+    try:
+        chubby.FencedFile(path).write(1, data)
+    except OSError as error:
+        return error.errno == errno.EFBIG
+def in_c(data):
+    return lib.chubby_file_write(path.encode(), b"/ls/a/b", u64(1), data, size(len(data)),
+                                 ctypes.c_int64(0), None) != 0
+def in_tool(data, *command):
+    r = subprocess.run([tool, "fence", "write", "--token=1", path, *command], input=data,
+                       capture_output=True, restore_signals=False)
+    return r.returncode == 1 and b"cannot write" in r.stderr
+for limit, length in (1000, 1001), (70_000, 70_001), (70_000, 300_000):
+    resource.setrlimit(resource.RLIMIT_FSIZE, (limit, resource.getrlimit(resource.RLIMIT_FSIZE)[1]))
+    for write in in_python, in_c, in_tool, lambda data: in_tool(data, "--", "cat"):
+        assert write(bytes(length)) and open(path).read() == "old", (write, limit, length)
+assert not in_c(b"fits") and open(path).read() == "fits"
+"""
 TALKER = """
 import contextlib, os, sys, threading, chubby
 def talk():
@@ -239,6 +262,16 @@ def failed_steps():
         while fails_at(step, number, code, is_write):
             number += 1
         assert number > 0 or not is_write, f"a write does not use {step}()"
+
+
+@case
+def full_disk():
+    """contents that fit only in part never replace the file, in Python, in C and in the tool"""
+    with new_file() as file:
+        file.write(hold("/ls/a/b", 1), b"old")
+        before = names(file)
+        world.ended(world.python(CRAMPED, str(file.path), world.cells.CHUBBY))
+        assert names(file) == before
 
 
 @case

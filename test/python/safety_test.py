@@ -95,6 +95,52 @@ def guarded_changes():
 
 
 @case
+def stale_versions():
+    """a change that names a version fails, and changes nothing, unless the file has that version"""
+    def state(file):
+        return client.exists(file) and client.get(file)
+
+    def check(change):
+        def refused(error, version):
+            before = state(file)
+            with raises(error):
+                change(file, version)
+            assert state(file) == before
+
+        file = client.create(path(), b"first")
+        first = client.get(file)[1].version
+        client.set(file, b"second")
+        second = client.get(file)[1].version
+        for version in 0, first, second + 1:
+            refused(chubby.GenerationMismatch, version)
+        client.delete(file)
+        refused(chubby.NotFound, second)
+        client.create(file, b"third")
+        for version in first, second:
+            refused(chubby.GenerationMismatch, version)
+        before = state(file)
+        change(file, before[1].version)
+        assert state(file) != before
+
+    def check_both(write, delete):
+        check(lambda file, version: write(file, b"new", version))
+        check(delete)
+
+    with chubby.Client() as client:
+        check_both(client.set, client.delete)
+        check(lambda file, version: client.delete(file, version, recursive=True))
+        jobs, group = client.queue(path()), client.shards(path(), 1)
+        jobs.put(b"")
+        for holder in client.lock(path()), client.semaphore(path()), jobs.take():
+            with holder as hold:
+                check_both(hold.write, hold.delete)
+        shards = []
+        group.run(lambda shard: (group.leave(), check_both(shard.write, shard.delete),
+                                 shards.append(shard)))
+        assert shards
+
+
+@case
 def lock_delay():
     """the cell learns the lock-delay of each kind of hold, and the default is 15 seconds"""
     with chubby.Client() as client:
