@@ -6,9 +6,6 @@
 #define GUESSED_MAX_BYTES ((size_t)64 << 10)
 /* A flood of new sessions gets only this many of the calls. */
 #define NEW_SESSIONS_MAX 128
-/* Small calls that create ephemeral nodes need their lane once this many calls are under way or in
- * line. The lane's smallest window admits as many again. */
-#define EPHEMERAL_CALLS 128
 /* The search for an identical read gives up after this many other reads. */
 #define COMPARED_MAX 64
 
@@ -167,35 +164,15 @@ static bool lane_has_memory(const struct zookeeper *z, uint32_t kind)
 	return kind != ZK_LANE_READS || zk_memory_admits_read(z);
 }
 
-/* Returns whether the call completes a change that creates an ephemeral node, or must wait for such
- * a change of the same client. */
-static bool may_be_delayed(const struct zookeeper_client *c, const struct zk_request *q)
-{
-	if (q->way != ZK_CHANGE || (q->large_write != NULL && !q->large_write->part.is_last))
-		return false;
-	for (uint32_t i = 0; i < q->count; i++) {
-		if (q->ops[i].kind == ZNODE_CREATE && q->ops[i].ephemeral)
-			return true;
-	}
-	return q != c->requests && q->prev->may_be_delayed;
-}
-
 void zk_turn_join(struct zookeeper_client *c, struct zk_request *q)
 {
 	struct zk_turns *turns = &c->z->turns;
 	struct zk_turn *turn = &c->turn;
 	const size_t cost_bytes = turn_cost(c, q);
-	const bool is_busy = c->z->call_count + c->z->list_counts[ZK_IN_LINE] >= EPHEMERAL_CALLS;
 
-	q->may_be_delayed = may_be_delayed(c, q);
 	if (q->way == ZK_VISIT && q->begins_session) {
 		zk_lane_join(&turns->lanes[ZK_LANE_SESSIONS], &turn->place,
 			     ZK_LANE_WINDOW_MIN_BYTES / NEW_SESSIONS_MAX, c);
-	} else if (q->may_be_delayed && cost_bytes > (is_busy ? 0 : SMALL_BYTES)) {
-		const size_t least_bytes = ZK_LANE_WINDOW_MIN_BYTES / EPHEMERAL_CALLS;
-
-		zk_lane_join(&turns->lanes[ZK_LANE_EPHEMERALS], &turn->place,
-			     cost_bytes > least_bytes ? cost_bytes : least_bytes, c);
 	} else if (cost_bytes <= SMALL_BYTES) {
 		zk_list_add(c, ZK_IN_LINE);
 	} else {

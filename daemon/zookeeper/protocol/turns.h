@@ -4,9 +4,6 @@
  *
  * Small calls stay in the list ZK_IN_LINE, which is served round-robin. Large reads, large writes
  * and new sessions each move to a lane (flow/lane.h). The list and the lanes take turns.
- *
- * A restored cell delays ephemeral nodes for many seconds. Their calls therefore have a separate
- * lane, where they block no other requests. Its window grows only once they are answered.
  */
 #ifndef CHUBBY_ZOOKEEPER_TURNS_H
 #define CHUBBY_ZOOKEEPER_TURNS_H
@@ -22,7 +19,6 @@ enum zk_lane_kind {
 	ZK_LANE_WRITES,
 	ZK_LANE_SESSIONS,
 	ZK_LANE_MODEST_READS, /* these pass ZK_LANE_READS while that lane waits for memory */
-	ZK_LANE_EPHEMERALS,
 	ZK_LANE_COUNT
 };
 

@@ -100,7 +100,6 @@ struct zk_request {
 	bool watches;
 	bool needs_snapshot; /* its items or their result exceed one message */
 	bool is_harmful;     /* its client is gone, and its call must not be sent again */
-	bool may_be_delayed; /* a restored cell would delay its call (turns.h) */
 
 	uint64_t call; /* 0: none is under way */
 	uint64_t ordinal;

@@ -1,5 +1,4 @@
 """A restored cell grants no lock until the holders of the old cell have had time to stop."""
-import contextlib
 import json
 import subprocess
 import tempfile
@@ -7,7 +6,6 @@ import time
 
 from lib import cases
 from lib import cell as cells
-from lib import zookeeper_wire as zk
 from lib.cases import case
 from lib.gateway import Gateway
 
@@ -98,30 +96,6 @@ def zookeeper_large_multi() -> None:
             multi.create("/data", bytes(1_045_000))
             assert multi.commit() == ["/owner", "/data"]
             assert c.status()["restore_wait_ms"] == 0, cases.violated("granted too early")
-
-
-@case
-def zookeeper_bystander() -> None:
-    """other clients of a gateway connect, read and write while many ephemeral nodes wait"""
-    def create(client: zk.Client, path: str, flags: int, size: int = 0) -> bytes:
-        return client.request(zk.CREATE, zk.text(path) + zk.text(bytes(size)) +
-                              zk.acl(zk.OPEN_ACL) + zk.number(flags))
-
-    with cells.Cell(1, by_hand=True, tls=False) as c:
-        restore(c, "1h")
-        with Gateway(c) as gateway, contextlib.ExitStack() as stack:
-            clients = [stack.enter_context(zk.Client(gateway.address)) for _ in range(20)]
-            # Each client's persistent nodes wait behind its ephemeral one.
-            for i, client in enumerate(clients[:10]):
-                client.send(create(client, f"/e{i}", zk.EPHEMERAL) +
-                            b"".join(create(client, "/p", zk.NUMBERED) for _ in range(59)))
-            for client in clients[10:]:
-                client.send(create(client, "/large", zk.EPHEMERAL | zk.NUMBERED, 300_000))
-            gateway.wait_metric("open_requests", 610)
-            with zk.Client(gateway.address) as bystander:
-                bystander.create("/small")
-                bystander.create("/data", bytes(5000))
-                assert {"small", "data"} == set(bystander.children("/")) - {"zookeeper"}
 
 
 @case
