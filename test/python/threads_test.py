@@ -186,6 +186,7 @@ def queues():
         raise KeyError
     job = jobs.take()
     assert job.data == b"one" and job.is_held and len(jobs) == 2
+    job._grant.handle.on_lost = None  # The client does not hear of the loss.
     revoke(next(x["path"] for x in world.cell.locks() if f"{jobs.path}/batch" in x["path"]))
     with raises(chubby.LockLost):
         job.consume()
