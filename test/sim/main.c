@@ -311,7 +311,7 @@ static int usage(void)
 		"          gray gray-chaos overload neighbours claims claims-chaos deaths lines\n"
 		"          keys capacity starved crowd fleet fleet-restart fleet-outage stale\n"
 		"          of the cell alone: bare calm liar busy wild power restore\n"
-		"          restore-twice limits\n"
+		"          restore-twice restore-aged limits\n"
 		"--until is at least 20s.\n"
 		"With --mutant, status 0 means that the bug was caught.\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {

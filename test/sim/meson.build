@@ -90,6 +90,8 @@ test('sim-lines', sim_exe, args: lines + ['--seeds', sanitized ? '1..2' : '1..6'
 
 test('sim-restore', sim_exe, suite: 'sim', timeout: 120,
   args: ['--profile', 'restore', '--seeds', sanitized ? '1..2' : '1..8'])
+test('sim-restore-aged', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--profile', 'restore-aged', '--seeds', sanitized ? '1..1' : '1..3'])
 
 # Gray faults last long, so these runs do too.
 gray = ['--profile', 'gray', '--until', '300s']
@@ -156,7 +158,7 @@ test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [s
 if not sanitized
   test('sim-mutants-some', find_program('mutants'), suite: ['sim', 'slow'], timeout: 900,
     args: [sim_mutants_exe, 'scenarios', 'bare', 'claims', 'lines', 'restore', 'fleet-dropped',
-      'stale', 'limits', 'restore-twice'])
+      'stale', 'limits', 'restore-twice', 'restore-aged'])
   test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe],
     suite: ['sim', 'slow', 'nightly'], timeout: 3000, priority: 1)
 endif

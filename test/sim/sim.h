@@ -109,6 +109,7 @@ struct sim_profile {
 	bool fills;             /* a writer keeps the cell full: capacity.h */
 	bool restores;          /* each seed is restored, and then waits: restored.h */
 	bool restores_twice;    /* from the newer of two backups, then from the older: restored.h */
+	bool ages_backup;       /* its claim clock is far ahead of zero: restored.h */
 	bool guarded_writes;    /* also under locks that are lost: guarded_writes.h */
 	bool tiny_limits;       /* tiny_limits.h */
 	bool trims;

@@ -89,6 +89,13 @@ static const struct sim_profile profiles[] = {
 		.drift_ppm = DRIFT_PPM_DEFAULT, .trims = true, .restores = true,
 	},
 	{
+		/* As "restore", but the claim clock of the backup has run for a long time. */
+		.name = "restore-aged",
+		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,
+		.drift_ppm = DRIFT_PPM_DEFAULT, .trims = true, .restores = true,
+		.ages_backup = true,
+	},
+	{
 		/* Two backups are restored, the newer one first. */
 		.name = "restore-twice",
 		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,

@@ -8,6 +8,7 @@
 #define BACKUP_PPM 250000 /* share of the seeds with a backup */
 #define AGAIN_NS NS_PER_S
 #define WAIT_MS 8000
+#define AGE_MS (INT64_C(100) * 24 * 3600 * 1000) /* does not fit into 32 bits */
 
 #define ID_FIRST 2u
 #define ID_RESTORED 3u
@@ -163,6 +164,17 @@ static void restored_begin(struct world *over, struct cell *c)
 	}
 }
 
+static void claim_clock_age(struct cell *c)
+{
+	const struct entry e = {.kind = ENTRY_CLAIM_CLOCK,
+				.guard_epoch = cell_meta(c)->epoch,
+				.claim.clock_ms = AGE_MS};
+	struct outcome o;
+
+	cell_apply(c, &e, &o);
+	CHECK(cell_meta(c)->claim_clock_ms == AGE_MS);
+}
+
 bool sim_origin_make(struct world *over, struct sim_origin *ret_origin)
 {
 	struct sim_disk d;
@@ -173,6 +185,8 @@ bool sim_origin_make(struct world *over, struct sim_origin *ret_origin)
 	sim_state_copy(&d.state, &over->backup);
 	ret_origin->cell = sim_disk_load(over, &d);
 	ret_origin->restored_unix_ms = restore_unix_ms(over);
+	if (over->options->profile->ages_backup)
+		claim_clock_age(ret_origin->cell);
 	restored_begin(over, ret_origin->cell);
 	if (over->options->profile->restores) {
 		ret_origin->wait_ms = WAIT_MS;

@@ -6,6 +6,9 @@
  *
  * In the profile `restore-twice` the restored cell is lost too, and a third one begins with an
  * older backup of the first. There the code of `chubbyd restore` chooses the first revision.
+ *
+ * In `restore-aged` the backup's claim clock is advanced first, as if the cell had had claims for
+ * months. The wait of the restored cell is measured on that clock.
  */
 #ifndef CHUBBY_TEST_SIM_RESTORED_H
 #define CHUBBY_TEST_SIM_RESTORED_H
