@@ -67,6 +67,23 @@ static bool read_path(struct world *w, const struct reader *s, const char *path)
 	return cachable;
 }
 
+/* Does the same with an Open, which also works for a directory. */
+static bool stat_path(struct world *w, const struct reader *s, const char *path)
+{
+	struct request r = {.kind = MESSAGE_OPEN, .session = s->session, .cache = true};
+
+	r.epoch = cell_meta(w->cell)->epoch;
+	r.open.path = bytes_of_text(path);
+	r.open.handle_number.n = 1;
+	r.open.read = true;
+	r.open.create = WIRE_CREATE_NEVER;
+	/* The first request makes the master log that the directory's names may be cached. */
+	world_call(w, 0, &r);
+	world_pass(w, 0);
+	r.open.handle_number.n = 2;
+	return world_call(w, 0, &r)->cachable;
+}
+
 static struct call_id write_file(struct scene *s, struct bytes handle, uint64_t expected)
 {
 	struct request r = {.kind = MESSAGE_SET_CONTENTS, .session = s->writer, .handle = handle};
@@ -142,6 +159,32 @@ static void a_write_waits_for_the_acknowledgement(void **state)
 	world_pass(&s.w, MASTER_CACHE_REST_NS);
 	assert_true(read_path(&s.w, &s.reader, "/ls/local/a"));
 	world_free(&s.w);
+}
+
+/* The simulator prunes only in a scenario, which has no cache. */
+static void a_prune_waits_for_readers_of_the_file_and_of_its_directory(void **state)
+{
+	static const char *const cached[] = {"/ls/local/unused", "/ls/local"};
+
+	for (size_t i = 0; i < sizeof(cached) / sizeof(cached[0]); i++) {
+		struct request prune = {.kind = MESSAGE_PRUNE,
+					.prune.path = bytes_of_text("/ls/local")};
+		struct request end = {.kind = MESSAGE_END_SESSION};
+		struct call_id call;
+		struct scene s;
+
+		scene_begin(&s);
+		end.session = world_session(&s.w, 0);
+		world_acquire(&s.w, 0, end.session, world_open(&s.w, end.session, cached[0], 1), 1);
+		assert_int_equal(world_call(&s.w, 0, &end)->error, ERROR_OK);
+		assert_true((i == 0 ? read_path : stat_path)(&s.w, &s.reader, cached[i]));
+		call = world_send(&s.w, 0, &prune);
+		assert_non_null(cell_node_at(s.w.cell, bytes_of_text("/unused")));
+		assert_string_equal(go_on(&s.w, &s.reader)->invalid, cached[i]);
+		assert_true(is_done(&s, call));
+		assert_null(cell_node_at(s.w.cell, bytes_of_text("/unused")));
+		world_free(&s.w);
+	}
 }
 
 static void a_stopped_reader_delays_one_write(void **state)
@@ -733,6 +776,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_new_root_of_znodes_ends_all_cached_absences),
 		cmocka_unit_test(a_write_waits_for_the_acknowledgement),
+		cmocka_unit_test(a_prune_waits_for_readers_of_the_file_and_of_its_directory),
 		cmocka_unit_test(a_stopped_reader_delays_one_write),
 		cmocka_unit_test(later_entries_of_the_session_wait_and_others_do_not),
 		cmocka_unit_test(a_write_that_cannot_succeed_invalidates_nothing),

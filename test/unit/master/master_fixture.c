@@ -85,8 +85,57 @@ void world_collect(struct world *w)
 		assert_null(master_invariants(w->master));
 }
 
+/* Copies the paths, since those of deleted nodes do not outlive the entry. */
+static void paths_foresee(const struct cell *c, const struct entry *e, struct arena *arena,
+			  struct changed_paths *ret_paths)
+{
+	cell_changed_paths(c, e, ret_paths);
+	for (uint32_t i = 0; i < ret_paths->count; i++) {
+		struct bytes *path = &ret_paths->paths[i].path;
+		uint8_t *copy = arena_alloc(arena, path->size + 1);
+
+		assert_non_null(copy);
+		if (path->size > 0)
+			memcpy(copy, path->data, path->size);
+		path->data = copy;
+	}
+}
+
+static void assert_foreseen(const struct changed_paths *paths, struct bytes path,
+			    enum path_change change)
+{
+	for (uint32_t i = 0; i < paths->count; i++) {
+		if (paths->paths[i].change == change && bytes_equal(paths->paths[i].path, path))
+			return;
+	}
+	fail_msg("an entry changes %.*s, and does not invalidate its cached copies", (int)path.size,
+		 (const char *)path.data);
+}
+
+/* Checks that the master could invalidate all that the entry has changed. No znode is cached. */
+static void assert_effects_foreseen(const struct changed_paths *paths, const struct outcome *o)
+{
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		const struct effect *f = &o->effects[i];
+
+		if (f->root != 0)
+			continue;
+		if (f->kind == EFFECT_NODE_CHANGED) {
+			assert_foreseen(paths, f->path, PATH_CHANGED);
+		} else if (f->kind == EFFECT_NODE_DELETED) {
+			assert_foreseen(paths, f->path, PATH_DELETED);
+			assert_foreseen(paths, path_directory(f->path), PATH_CHANGED);
+		} else if (f->kind == EFFECT_NODE_CREATED) {
+			if (!path_may_be_numbered(f->path))
+				assert_foreseen(paths, f->path, PATH_CREATED);
+			assert_foreseen(paths, path_directory(f->path), PATH_GETS_CHILD);
+		}
+	}
+}
+
 struct result world_apply_next(struct world *w)
 {
+	struct changed_paths paths;
 	struct buffer *b = &w->log[w->log_first];
 	struct arena arena;
 	struct outcome o;
@@ -97,7 +146,9 @@ struct result world_apply_next(struct world *w)
 	w->log_count--;
 	arena_init(&arena, (size_t)16 << 20);
 	assert_int_equal(codec_decode_entry(buffer_view(b), &arena, &e), ERROR_OK);
+	paths_foresee(w->cell, &e, &arena, &paths);
 	cell_apply(w->cell, &e, &o);
+	assert_effects_foreseen(&paths, &o);
 	master_applied(w->master, &w->at, &e, &o);
 	arena_release(&arena);
 	buffer_release(b);

@@ -59,7 +59,7 @@ struct world {
 
 /* Takes the master's output: answers to the list, proposals to the log. */
 void world_collect(struct world *w);
-/* Applies the oldest entry of the log. */
+/* Applies the oldest entry of the log, and checks that cell_changed_paths() foresaw its effects. */
 struct result world_apply_next(struct world *w);
 /* Refuses the oldest entry of the log instead of applying it. */
 void world_refuse_next(struct world *w, enum error error);
