@@ -289,6 +289,7 @@ unit_tests = {
   },
   'commands': {
     'late_volume': [volume_dep],
+    'rescue': [declare_dependency(sources: '../../daemon/commands/rescue.c'), fixtures['store']],
   },
   'cli': {
     'cli': [cli_parse_dep],
