@@ -14,6 +14,7 @@ import socket
 import ssl
 import time
 import types
+import urllib.parse
 
 from lib import cases
 from lib import zookeeper_wire as zk
@@ -87,6 +88,27 @@ def methods(s):
         assert ok(g.call("PUT", path + "2", id=name, life=60, shared=True))["mode"] == "shared"
     assert "paths" in ok(received(sent(g, b"GET /v1/openapi.json HTTP/1.0\r\n\r\n")))
     wait_for("readiness", lambda: g.page("/readyz")[0] == 200)
+
+
+@case
+def spellings(s):
+    """a URL names the same lock as the tool does, and its id and mode keep their meaning"""
+    g, name = s.gateway, "Build-c++ a@b=c&d;e,f:g%41%2F\\~?#\u00e9e\u0301. "
+    path = f"/ls/local/{name}"
+    s.cell.chubby("claim", path, "--id", "tool", "--for", "1h")
+    for unescaped in "/", "/+@=&;,:":
+        url = urllib.parse.quote(path, safe=unescaped)
+        assert g.call("PUT", url, id=ID, life=60)[0] == 409, cases.violated(f"{url}: two holders")
+        assert len(ok(g.call("GET", url))["holders"]) == 1, url
+    assert ok(g.call("PUT", f"{url}2", id=name, life=60))["fence_name"] == f"/ls/prod/{name}2"
+    for other in (name.lower(), name.strip(), name.replace("+", " "), name.replace("%41", "A"),
+                  *(name.partition(mark)[0] for mark in "=&;?#")):
+        assert not ok(g.call("DELETE", f"{url}2", id=other))["released"], cases.violated(other)
+    assert ok(g.call("DELETE", f"{url}2?id={urllib.parse.quote(name, safe='=;?')}"))["released"]
+    for mode, words in ("exclusive", "false False 0"), ("shared", "true True 1"):
+        for word in words.split():
+            grant = ok(g.call("PUT", f"/ls/local/mode-{word}", id=ID, life=60, shared=word))
+            assert grant["mode"] == mode, cases.violated(f"shared={word}: {grant}")
 
 
 @case
