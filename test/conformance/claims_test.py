@@ -1,5 +1,6 @@
 """Claims behave alike in every library. See driver.md; suite.py describes the options."""
 import contextlib
+import functools
 import itertools
 import json
 import time
@@ -8,7 +9,7 @@ from lib import cases
 from lib import cell as cells
 from lib.cases import case, long_case
 from scene import ANSWER_S, OUTCOMES, PATH, never
-from suite import CLIENT, LONGEST_S, SHORT_S, SOURCE, playing
+from suite import CLIENT, LONGEST_S, SHORT_S, SOURCE, playing, sleep_machine, sleep_variables
 
 HOUR_MS = 3_600_000
 PLACE_S = 10  # A queued claim expires if it is not repeated for this long.
@@ -110,24 +111,43 @@ def check_lost_answers(s, d):
     assert s.tokens() == tokens
 
 
+def cell_left_ms(s):
+    return max((holder["claim_left_ms"] for holder in s.who()["holders"]), default=0)
+
+
+def assert_delay_is_deducted(s, d, name, start):
+    """Delays the answer to the request that start() lets through."""
+    before_ms = cell_left_ms(s)
+    with s.answers_delayed():
+        start()
+        cells.wait_for(f"the {name}", lambda: cell_left_ms(s) > before_ms)
+        time.sleep(2)  # the duration of the fault, which exceeds the allowance for drift
+        released = time.monotonic()
+    s.pass_all()
+    left_ms = int(d.expect(name, "granted").split()[2])
+    # The driver has measured after `released`, and the cell measures before the clock is read.
+    most_ms = cell_left_ms(s) + (time.monotonic() - released) * 1000
+    never(left_ms > most_ms, f"the {name} has {left_ms} ms left, instead of {most_ms:.0f}")
+
+
 def check_late_answers(s, d):
     """The time that a claim has left does not include the time that the answer was under way."""
-    def cell_left_ms():
-        return max((holder["claim_left_ms"] for holder in s.who()["holders"]), default=0)
-
     for command, ttl_ms in ("claim", 20_000), ("extend", 40_000):
-        before_ms, name = cell_left_ms(), next(names)
-        with s.answers_delayed():
-            d.send(command, name, PATH, "late", ttl_ms, 0, "details")
-            cells.wait_for(f"the {command}", lambda ms=before_ms: cell_left_ms() > ms)
-            time.sleep(2)  # the duration of the fault, which exceeds the allowance for drift
-            released = time.monotonic()
-        s.pass_all()
-        left_ms = int(d.expect(name, "granted").split()[2])
-        # The driver has measured after `released`, and the cell measures before the clock is read.
-        most_ms = cell_left_ms() + (time.monotonic() - released) * 1000
-        never(left_ms > most_ms, f"the {command} has {left_ms} ms left, instead of {most_ms:.0f}")
+        assert_delay_is_deducted(s, d, command, functools.partial(
+            d.send, command, command, PATH, "late", ttl_ms, 0, "details"))
     assert ask(d, "release", "late") == "released true"
+
+
+def check_late_answer_to_waiter(s, d):
+    """The second request collects the lock, and its answer arrives after the wait has ended."""
+    rival, relay = s.rival(), s.relays[1]
+    relay.stall_at(b"run-40", skip=1)
+    d.send("claim", "waiter", PATH, "run-40", 20_000, 1500, "details")
+    cells.wait_for("the second request", lambda: not relay.open.is_set())
+    rival.end()
+    rival.process.wait(ANSWER_S)
+    assert_delay_is_deducted(s, d, "waiter", relay.open.set)
+    assert ask(d, "release", "run-40") == "released true"
 
 
 def check_late_copies(s, d):
@@ -196,16 +216,31 @@ def check_passing_over(s, d):
         ask(d, "release", each)
 
 
+def check_sleep(s, d):
+    """The latest claim loses the time of a sleep, which is too short to end the session."""
+    def left_ms():
+        d.send("left", "l")
+        return int(d.expect("l", "left"))
+
+    before_ms = left_ms()
+    sleep_machine(s, d, 10)
+    after_ms = left_ms()
+    never(before_ms - after_ms < 9000, f"a sleep of 10 s has cost {before_ms - after_ms} ms")
+    assert after_ms > 0.9 * HOUR_MS, after_ms
+
+
 @case
 def calls(command):
     """the three calls are idempotent; only an id that the caller never learned is cleaned up"""
     # The checks share a driver, since JVMs are costly.
-    with playing(command, LONGEST_S, own_links=True) as (s, d):
-        for check in (check_hold, check_options, check_waits, check_late_answers, check_late_copies,
+    with playing(command, LONGEST_S, variables=sleep_variables, own_links=True) as (s, d):
+        for check in (check_hold, check_options, check_waits, check_late_answers,
+                      check_late_answer_to_waiter, check_late_copies,
                       check_release_between_requests, check_grant_after_cancel, check_passing_over,
                       check_lost_answers):
             check(s, d)
-        tokens = grant(d, "claim", "-", HOUR_MS, 0, path=PATH + "-kept")
+        tokens = grant(d, "claim", "-", HOUR_MS, 0, "details", path=PATH + "-kept")
+        check_sleep(s, d)
         d.end()
         d.process.wait(ANSWER_S)
         assert s.tokens(PATH + "-kept") == [int(tokens[0])]

@@ -5,7 +5,6 @@ suite.py describes the options.
 import contextlib
 import re
 import shutil
-import struct
 import time
 
 from lib import cases, rollback
@@ -14,7 +13,8 @@ from lib.cases import bound, case, long_case, option
 from lib.gray import GrayCell
 from lib.relay import Link
 from scene import ANSWER_S, PATH, STALL_S, Program, Scene, never
-from suite import CLIENT, LONGEST_S, SHORT_S, SOURCE, TLS, USUAL_S, assert_keeps, playing, shim
+from suite import (CLIENT, LONGEST_S, SHORT_S, SOURCE, TLS, USUAL_S, assert_keeps, playing,
+                   sleep_machine, sleep_variables)
 
 
 @cases.share
@@ -35,25 +35,6 @@ def grant_unheard(s, d):
 
 def lease_left_s(s):
     return max((h.get("expires_in_ms", 0) for h in s.who()["holders"]), default=0) / 1000
-
-
-def sleep_variables(cell):
-    """Returns the environment of a driver for sleep_machine()."""
-    if CLIENT.sleeps_itself:
-        return {}
-    with open(cell.path("slept"), "wb") as f:
-        f.write(struct.pack("q", 0))
-    return {"LD_PRELOAD": shim(cell, "sleep_shim"), "SLEEP_SHIM_FILE": cell.path("slept"),
-            "SLEEP_SHIM_UPTIME": "1"}
-
-
-def sleep_machine(s, d, whole_s):
-    """Advances the driver's clocks as a system sleep would, before its next command."""
-    if CLIENT.sleeps_itself:
-        d.send("sleep", "z", whole_s * 1000)
-    else:
-        with open(s.cell.path("slept"), "r+b") as f:
-            f.write(struct.pack("q", whole_s))
 
 
 # ---- a lock lasts; these cases sleep longest, so they come first ---------------------------------

@@ -10,6 +10,7 @@ short one. One in which the end of the lease must not do the client's work has t
 """
 import contextlib
 import os
+import struct
 import subprocess
 import time
 
@@ -53,3 +54,22 @@ def shim(cell, name):
     subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", cell.path(f"{name}.so"),
                     f"{HERE}/{name}.c", "-ldl"], check=True)
     return cell.path(f"{name}.so")
+
+
+def sleep_variables(cell):
+    """Returns the environment of a driver for sleep_machine()."""
+    if CLIENT.sleeps_itself:
+        return {}
+    with open(cell.path("slept"), "wb") as f:
+        f.write(struct.pack("q", 0))
+    return {"LD_PRELOAD": shim(cell, "sleep_shim"), "SLEEP_SHIM_FILE": cell.path("slept"),
+            "SLEEP_SHIM_UPTIME": "1"}
+
+
+def sleep_machine(s, d, whole_s):
+    """Advances the driver's clocks as a system sleep would, before its next command."""
+    if CLIENT.sleeps_itself:
+        d.send("sleep", "z", whole_s * 1000)
+    else:
+        with open(s.cell.path("slept"), "r+b") as f:
+            f.write(struct.pack("q", whole_s))

@@ -1,10 +1,12 @@
-/* The C driver's commands claim, extend and release: see ../driver.md. */
+/* The C driver's commands claim, extend, release and left: see ../driver.md. */
 #include "c_claims.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+static struct chubby_claim *latest; /* of those that were granted with details */
 
 static bool is(const struct claim_command *c, const char *verb)
 {
@@ -73,6 +75,16 @@ enum chubby_code claim_command_finish(const struct claim_command *c, const char 
 		       chubby_claim_fence_name(claim), chubby_claim_sequencer(claim));
 	else
 		printf("%s granted %" PRIu64 "\n", name, chubby_claim_token(claim));
-	chubby_claim_free(claim);
+	if (claim != NULL && has(c, "details")) {
+		chubby_claim_free(latest);
+		latest = claim;
+	} else {
+		chubby_claim_free(claim);
+	}
 	return CHUBBY_OK;
+}
+
+void claim_left_print(const char *name)
+{
+	printf("%s left %" PRId64 "\n", name, chubby_claim_left_ms(latest));
 }

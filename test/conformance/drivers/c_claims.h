@@ -1,4 +1,4 @@
-/* The C driver's commands claim, extend and release: see ../driver.md. */
+/* The C driver's commands claim, extend, release and left: see ../driver.md. */
 #ifndef CHUBBY_TEST_C_CLAIMS_H
 #define CHUBBY_TEST_C_CLAIMS_H
 
@@ -17,5 +17,7 @@ enum chubby_code claim_command_start(const struct claim_command *c, struct chubb
 /* Prints the answer and returns CHUBBY_OK, unless the answer would be "failed". */
 enum chubby_code claim_command_finish(const struct claim_command *c, const char *name,
 				      struct chubby_call *call, struct chubby_error *ret_error);
+/* Answers the command left. It must not run concurrently with claim_command_finish(). */
+void claim_left_print(const char *name);
 
 #endif

@@ -311,6 +311,10 @@ static void obey(const char *line)
 	free(a);
 	if (sscanf(line, "%15s %63s", command, name) != 2)
 		abort();
+	if (strcmp(command, "left") == 0) {
+		claim_left_print(name);
+		return;
+	}
 	for (a = attempts; a != NULL && strcmp(a->name, name) != 0;)
 		a = a->older;
 	if (a == NULL)

@@ -8,7 +8,7 @@ import threading
 
 import chubby
 
-locks, holds, writers, enders = {}, {}, {}, {}
+locks, holds, writers, enders, claims = {}, {}, {}, {}, {}
 saying = threading.RLock()  # A pipe may split a long line.
 
 
@@ -68,7 +68,10 @@ def obtain_claim(command, path, claim_id, ttl_ms, number, *options):
                              shared="shared" in options, ephemeral="ephemeral" in options)
     details = [claim.id, int(claim.remaining * 1000), str(claim.already_held).lower(),
                claim.fence_name, claim.sequencer]
-    return [claim.token, *(details if "details" in options else [])]
+    if "details" not in options:
+        return [claim.token]
+    claims["latest"] = claim
+    return [claim.token, *details]
 
 
 def obey_claim(command, name, *rest):
@@ -169,6 +172,8 @@ with chubby.Client(lease=int(os.environ["LEASE_MS"]) / 1000, connect_timeout=45)
             interrupt(writers[name])
         elif command == "cancel":
             locks[name].cancel()
+        elif command == "left":
+            say(name, "left", int(claims["latest"].remaining * 1000))
         elif command == "held":
             say(name, "held", str(holds[name].is_held).lower())
         elif command == "unlock":

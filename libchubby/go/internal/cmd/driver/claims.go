@@ -8,10 +8,14 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	chubby "chubby.invalid/chubby.git/libchubby/go"
 )
+
+// latestClaim is the last claim that was granted with details.
+var latestClaim atomic.Pointer[chubby.Claim]
 
 // obeyClaim runs the commands claim, extend and release.
 func obeyClaim(ctx context.Context, client *chubby.Client, words []string) {
@@ -53,6 +57,7 @@ func obeyClaim(ctx context.Context, client *chubby.Client, words []string) {
 	case err != nil:
 		failed(id, err)
 	case slices.Contains(words[6:], "details"):
+		latestClaim.Store(claim)
 		fmt.Println(id, "granted", claim.Token(), claim.ID(), claim.Remaining().Milliseconds(),
 			claim.AlreadyHeld(), claim.FenceName(), claim.Sequencer())
 	default:

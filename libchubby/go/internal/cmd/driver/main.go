@@ -93,6 +93,8 @@ func main() {
 			ctx, cancel := context.WithCancel(context.Background())
 			cancels[id] = cancel
 			go obeyClaim(ctx, client, words)
+		case "left":
+			fmt.Println(id, "left", latestClaim.Load().Remaining().Milliseconds())
 		case "key":
 			fmt.Println(id, "name", chubby.KeyName(string(must(hex.DecodeString(words[2][1:])))))
 		case "register", "members":

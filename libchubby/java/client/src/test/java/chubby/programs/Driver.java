@@ -96,6 +96,7 @@ final class Driver {
                 writers.put(id, new Thread(() -> DriverClaims.obey(client, words)));
                 writers.get(id).start();
             }
+            case "left" -> System.out.println(id + " left " + DriverClaims.leftMs());
             case "key", "register", "members", "slot" -> {
                 writers.put(id, new Thread(() -> DriverRecipes.obey(client, words)));
                 writers.get(id).setDaemon(true);

@@ -9,9 +9,16 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 
-/** The driver's commands claim, extend and release. */
+/** The driver's commands claim, extend, release and left. */
 final class DriverClaims {
+    /** The last claim that was granted with details. */
+    private static volatile Claim latest;
+
     private DriverClaims() {
+    }
+
+    static long leftMs() {
+        return latest.remaining().toMillis();
     }
 
     static void obey(ChubbyClient client, String[] words) {
@@ -47,8 +54,12 @@ final class DriverClaims {
     }
 
     private static String granted(Claim claim, String[] words) {
-        return "granted " + claim.token() + (!has(words, "details") ? "" : " " + claim.id() + " "
+        if (!has(words, "details")) {
+            return "granted " + claim.token();
+        }
+        latest = claim;
+        return "granted " + claim.token() + " " + claim.id() + " "
                 + claim.remaining().toMillis() + " " + claim.wasAlreadyHeld() + " "
-                + claim.fenceName() + " " + claim.sequencer());
+                + claim.fenceName() + " " + claim.sequencer();
     }
 }
