@@ -142,6 +142,12 @@ test('sim-harmless-rollback', sim_exe, suite: 'sim', timeout: 120,
 # A disk goes back in time, and loses only answers that arrived too late to count.
 test('sim-unheard-rollback', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '471101007', '--profile', 'liar'])
+# A grant waits for the disk until its master has resigned, and follows another.
+test('sim-outdated-grant', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '906981', '--profile', 'chaos'])
+# A ping is answered while a later one is still on its way to the gateway.
+test('sim-two-pings', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '912011', '--profile', 'gateways'])
 test('sim-neighbours', sim_exe, suite: ['sim', 'slow'], timeout: 240,
   args: ['--seeds', sanitized ? '1..2' : '1..10', '--profile', 'neighbours'])
 # A distant master cannot keep up with its gateways, and must starve nobody.

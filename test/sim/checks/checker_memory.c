@@ -26,13 +26,15 @@ void sim_memory_delivered(struct host *h, const struct host *receiver,
 		heard_note(&h->memory, m);
 }
 
-/* Returns how much of the granted lease its master can still count on. */
+/* Returns how much of the granted lease its master can still count on. A master that has
+ * moved on to another ballot ignores the grant. */
 static int64_t grant_left_ns(struct world *w, const struct paxos_message *m)
 {
 	for (uint32_t i = 0; i < w->host_count; i++) {
 		struct host *master = &w->hosts[i];
 
 		if (replica_equal(master->id, m->ballot.replica) && master->state != HOST_DOWN &&
+		    ballot_equal(paxos_ballot(master->paxos), m->ballot) &&
 		    sim_host_now(master) >= (int64_t)m->sequence)
 			return (int64_t)m->sequence + m->lease_ns - sim_host_now(master);
 	}

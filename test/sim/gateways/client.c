@@ -144,6 +144,8 @@ void zk_client_send(struct world *w, struct zk_client *c, const struct zk_reques
 		  r->node != NULL ? r->node->path : "", r->watches ? " with a watch" : "",
 		  r->write);
 	frame_send(w, c, frame);
+	sent->arrives_ns =
+		c->connection->loses_requests ? TIME_NEVER : c->connection->to_gateway_ns;
 }
 
 static void send_bare(struct world *w, struct zk_client *c, enum zk_opcode opcode)
@@ -357,7 +359,8 @@ static bool early_ping_take(struct world *w, struct zk_client *c)
 	for (uint32_t i = c->pending_count; i-- > 0;) {
 		const struct zk_request r = c->pending[i];
 
-		if (r.xid != XID_PING)
+		/* The gateway answers the last ping that has reached it. */
+		if (r.xid != XID_PING || r.arrives_ns > w->now_ns)
 			continue;
 		memmove(c->pending + i, c->pending + i + 1, (--c->pending_count - i) * sizeof(r));
 		answer_believe(w, c, &r);

@@ -107,7 +107,7 @@ struct zk_request {
 	int32_t xid;
 	uint32_t writes_before; /* the number of all writes until then */
 	uint64_t floor;
-	int64_t sent_ns;
+	int64_t sent_ns, arrives_ns;
 };
 
 struct zk_answer {
