@@ -66,6 +66,10 @@ def sql_rule(s):
         s.run(s.begin)
         fails("", s.run, s.fence, LOCK, bad)
         s.run("ROLLBACK")
+    for name, token in ("new", 0), ("", T):
+        s.run(s.begin)
+        fails("the fence needs", s.run, s.fence, name, token)
+        s.run("ROLLBACK")
     fails("too old", s.read, str(T))
     aliases_share_tokens(s)
 
@@ -190,7 +194,8 @@ def postgresql():
 
 
 def mariadb_mistakes(s, token):
-    """Bad arguments change nothing in any sql_mode, and an open transaction is not committed."""
+    """Bad arguments change nothing in any sql_mode, and an open transaction is not committed.
+    A caller that ignores a rejection cannot write."""
     s.run("SET sql_mode = ''")
     for call in s.fence, s.begin_fenced:
         for lock, bad in ((LOCK, 1e30), (LOCK, "1e30"), (LOCK, 1 << 63), ("new", "seven"),
@@ -200,6 +205,10 @@ def mariadb_mistakes(s, token):
             fails("the fence needs", s.run, call, lock, bad)
             s.run("COMMIT")
     s.write(token, 1)
+    for call in s.begin_fenced, s.begin_evicting:
+        fails("too old", s.run, call, LOCK, token - 1)
+        fails("READ ONLY", s.run, "UPDATE number SET value = 2")
+        s.run("ROLLBACK")
     s.run("BEGIN")
     s.run("UPDATE number SET value = 2")
     fails("open already", s.open, token)
@@ -301,6 +310,7 @@ def redis():
         for bad in "", "0", f"0{T}", "-1", "1e30", "9" * 21:
             fails("no token", s.write, bad, 9)
         fails("needs a key and a token", s.run, *alone)
+        fails("needs a key and a token", s.run, "FCALL", "chubby_fence", 1, "", T)
         for data in b"ready", b"a text that is longer than a token":
             s.run("SET", "{job}data", data)  # the caller forgets the key of the fence
             fails("holds no token", s.run, "FCALL", "chubby_fence", 1, "{job}data", T + 2)

@@ -35,6 +35,21 @@ def files():
         assert not [name for name in os.listdir(room) if ".part-" in name or name[0] == "b"]
 
 
+@case
+def grants():
+    """shared holders get the same token, and a fence name has the real name of the cell"""
+    with cells.Cell(replicas=1, name="berlin") as c:
+        lock = "lock", "--shared", "/ls/local/job", "--", "sh", "-ec"
+        show = 'echo "$CHUBBY_FENCE_NAME $CHUBBY_FENCING_TOKEN"; "$@"'
+        first, second = c.chubby(*lock, show, "sh", cells.CHUBBY, *lock, show).stdout.splitlines()
+        assert first == second and first.startswith("/ls/berlin/job "), (first, second)
+        count = pathlib.Path(c.data, "count")
+        subprocess.run([page.compiled("file", c.data), count], env=c.env, input=b"\n",
+                       capture_output=True, check=True)
+        name = count.with_suffix(".fence-name").read_text()
+        assert name.startswith("/ls/berlin/"), name
+
+
 def check_sql(c, s, execute, table, stale="is too old"):
     """Runs the texts of two new holds as they are, and checks the fence's table."""
     lines = subprocess.check_output([PROGRAM, "sql", NAME], env=c.env).decode().splitlines()
@@ -123,13 +138,17 @@ def paused_copy_is_rejected(c, name, place, words):
 def manual(c):
     """the programs of the manual count, and each storage rejects a paused copy"""
     count, directory = pathlib.Path(c.data, "count"), pathlib.Path(c.data, "directory")
+    directory.mkdir()
+    successors = directory / f"{2**63 - 1:020}-{0:010}"
+    successors.touch()
+    paused_copy_is_rejected(c, "directory", directory, "was lost")
+    assert successors.exists(), cases.violated("a file with a larger token was deleted")
+    successors.unlink()
+    assert [file.read_text() for file in directory.iterdir()] == ["3\n"]
     paused_copy_is_rejected(c, "file", count, "is too old")
     subprocess.run([f"{cells.BUILD}/libchubby/examples/example_fenced_file", count], env=c.env,
                    check=True)
     assert count.read_text() == "4\n"
-    directory.mkdir()
-    paused_copy_is_rejected(c, "directory", directory, "was lost")
-    assert [file.read_text() for file in directory.iterdir()] == ["3\n"]
     with fences.started("postgresql") as s:
         s.install()
         s.run("CREATE TABLE counter AS SELECT 0 AS value")
