@@ -181,6 +181,20 @@ class ClientTest {
         assertFalse(lock.isHeld());
     }
 
+    /** The cell may report the end of a session without first reporting each of its locks. */
+    @Test
+    void aSessionThatEndsLosesItsLocks() throws Exception {
+        FencedLock lock = client.lock("/ls/local/of-ended-session", PLAIN);
+        var lost = lock.whenLost().toCompletableFuture();
+        Session session = lock.handle.session;
+        session.cell.call(() -> {
+            session.end(new ChubbyException(ErrorCode.SESSION_EXPIRED, "the session has ended"));
+            return null;
+        });
+        waitFor("the loss", lost::isDone);
+        assertFalse(lock.isHeld());
+    }
+
     @Test
     void tooManyWatchesAreRefusedAndHarmNoLock() throws Exception {
         FencedLock lock = client.lock("/ls/local/beside-watches");
