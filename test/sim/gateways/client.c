@@ -144,8 +144,8 @@ void zk_client_send(struct world *w, struct zk_client *c, const struct zk_reques
 		  r->node != NULL ? r->node->path : "", r->watches ? " with a watch" : "",
 		  r->write);
 	frame_send(w, c, frame);
-	sent->arrives_ns =
-		c->connection->loses_requests ? TIME_NEVER : c->connection->to_gateway_ns;
+	sent->arrives_ns = c->connection->loses_requests ? TIME_NEVER
+							 : c->connection->to_gateway_ns;
 }
 
 static void send_bare(struct world *w, struct zk_client *c, enum zk_opcode opcode)
