@@ -389,6 +389,7 @@ def cancel_after_lost_grant(command):
         s.cut_off()
         d.send("cancel", "a")
         d.expect("a", "failed", bound(4))
+        time.sleep(1)  # The fault goes on, so that the first attempt to give the lock back is lost.
         s.mend()
         s.wait_free(seconds=bound(USUAL_S))
 

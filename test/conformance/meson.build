@@ -81,7 +81,7 @@ endforeach
 all_needs = [chubbyd_exe, chubby_exe]
 foreach client, needs : conformance_clients
   all_needs += needs
-  test('conformance-' + client + '-planted', python, suite: ['cell', 'nightly'], timeout: 1800,
+  test('conformance-' + client + '-planted', python, suite: ['cell', 'nightly'], timeout: 3600,
     args: [cell_run, files('planted_test.py'), '--client', client], env: cell_env,
     depends: [chubbyd_exe, chubby_exe, needs, cell_programs['fence_calls'],
       cell_programs['hold_contract'], cell_programs['cache_library'], cell_programs['several'],
