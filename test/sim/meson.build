@@ -148,6 +148,9 @@ test('sim-outdated-grant', sim_exe, suite: 'sim', timeout: 120,
 # A ping is answered while a later one is still on its way to the gateway.
 test('sim-two-pings', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '912011', '--profile', 'gateways'])
+# A client with a short timeout pings while its gateway recovers from a gap in the change feed.
+test('sim-ping-in-a-gap', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '716269', '--profile', 'gateways'])
 test('sim-neighbours', sim_exe, suite: ['sim', 'slow'], timeout: 240,
   args: ['--seeds', sanitized ? '1..2' : '1..10', '--profile', 'neighbours'])
 # A distant master cannot keep up with its gateways, and must starve nobody.
