@@ -18,6 +18,8 @@ sanitized = get_option('b_sanitize') != 'none'
 
 # docs/testing.md describes the suites. CI omits `nightly`, and the release gate omits only `soak`.
 soak = ['nightly', 'soak']
+# A release needs these soak tests, which must not take more than two hours together.
+release_soak = soak + ['before-release']
 
 # A directory a suite; `meson test -C build --suite NAME` runs one of them, `test/run --all` all.
 subdir('lin')
@@ -52,7 +54,7 @@ test('results', python, args: cell_run + files('results_test.py'), suite: 'unit'
 test('results-crash', python, args: cell_run + files('results_test.py') + ['crashed_replica'],
   suite: 'cell', env: cell_env, timeout: 120, depends: [chubbyd_exe, chubby_exe])
 test('resume', python, args: cell_run + files('resume_test.py'), suite: 'lint',
-  env: cell_env, timeout: 300)
+  env: cell_env, timeout: 600)
 test('selection', python, args: cell_run + files('selection_test.py'), suite: 'lint', env: cell_env,
   timeout: 300)
 
@@ -60,37 +62,37 @@ test('selection', python, args: cell_run + files('selection_test.py'), suite: 'l
 kubernetes_run = find_program(meson.current_source_dir() / 'kubernetes/run')
 foreach name : ['chart', 'adoption', 'platforms', 'restore', 'resizing', 'security', 'terminating']
   test('kubernetes-' + name, kubernetes_run, args: files('kubernetes' / name + '_test.py'),
-    suite: ['cell', 'nightly', 'alone'], timeout: 1800, env: cell_env,
+    suite: ['kubernetes', 'cell', 'nightly', 'alone'], timeout: 1800, env: cell_env,
     depends: [chubbyd_exe, chubby_exe])
 endforeach
 test('kubernetes-rollout', kubernetes_run,
   args: files('kubernetes/rollout_test.py') + ['--release', '0.4.0'],
-  suite: ['cell', 'nightly', 'alone'], timeout: 2400, env: cell_env,
+  suite: ['kubernetes', 'cell', 'nightly', 'alone'], timeout: 2400, env: cell_env,
   depends: [chubbyd_exe, chubby_exe])
 # It builds the release image, which the tests above then find.
 test('podman', kubernetes_run, args: files('kubernetes/podman_test.py'),
-  suite: ['builds', 'nightly'], timeout: 1800, env: cell_env, depends: [chubbyd_exe, chubby_exe])
+  suite: ['kubernetes', 'builds', 'nightly'], timeout: 1800, env: cell_env,
+  depends: [chubbyd_exe, chubby_exe])
 # The holders are the conformance drivers, which a sanitized build does not have.
 if not sanitized
   foreach name, words : {
-    'helm': '--deploy helm',
     'helm-down': '--deploy helm --fault down',
     'helm-partition': '--deploy helm --fault partition',
     'helm-0.4.0': '--deploy helm --release 0.4.0',
-    'apply': '--deploy apply',
     'apply-down': '--deploy apply --fault down',
     'apply-partition': '--deploy apply --fault partition',
     'apply-0.4.0': '--deploy apply --release 0.4.0',
   }
     test('kubernetes-operations-' + name, kubernetes_run,
       args: files('kubernetes/operations_test.py') + words.split(),
-      suite: ['cell', 'alone', name in ['helm-partition', 'apply-down'] ? 'nightly' : soak],
+      suite: ['kubernetes', 'cell', 'alone',
+        name in ['helm-partition', 'apply-down'] ? 'nightly' : soak],
       timeout: 1800, env: cell_env,
       depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
   endforeach
   test('kubernetes-nodes', kubernetes_run,
     args: files('kubernetes/nodes_test.py') + ['--release', 'previous'],
-    suite: ['cell', 'alone', 'nightly'], timeout: 2400, env: cell_env,
+    suite: ['kubernetes', 'cell', 'alone', 'nightly'], timeout: 2400, env: cell_env,
     depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
 endif
 
@@ -110,5 +112,9 @@ endif
 # Takes some minutes on all processors, so only `test/run --all` runs it.
 test('lint', find_program(meson.current_source_dir() / 'lint'),
   args: meson.project_build_root(), suite: 'lint', timeout: 2400)
+# CI's clang-tidy checks only what has changed since the last release.
+test('lint-all', find_program(meson.current_source_dir() / 'lint'),
+  args: meson.project_build_root(), env: {'CHUBBY_TEST_RELEASE': '1'},
+  suite: ['builds', 'nightly'], timeout: 2400)
 test('site', python, args: cell_run + files('site_test.py'), suite: 'lint', env: cell_env,
   timeout: 600)

@@ -30,7 +30,8 @@ def outcome(source, ci="", command="report", result=""):
         r = subprocess.run(
             [sys.executable, f"{TOP}/test/results", "--commit", "abc", "--mode", "default",
              "--run", run, command],
-            input="test build: some\n", capture_output=True, text=True, cwd=room, check=False)
+            input="test default build: some\n", capture_output=True, text=True, cwd=room,
+            check=False)
     return r.returncode, r.stdout
 
 

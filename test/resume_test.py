@@ -12,15 +12,24 @@ from lib.cases import case
 from lib.cell import TOP
 
 RUNNER = ["test/run", "test/plan", "test/results", "test/timed", "test/runner/records.py",
-          "test/runner/released.py", "deploy/packages.sh", "deploy/dependencies.sh",
-          "meson_options.txt"]
+          "test/runner/released.py", "test/runner/defined.py", "test/runner/inputs.py",
+          "deploy/packages.sh", "deploy/dependencies.sh", "meson_options.txt"]
 # Each test notes that it ran, and then does what the untracked file NAME.sh says.
 MESON = """project('small')
-foreach name : NAMES
-  test(name, find_program('sh'), workdir: meson.project_source_root(), suite: 'unit',
-    args: ['-c', 'echo $0 >>ran; . ./$0.sh', name, '--seed', '7'])
+foreach name, row : {TESTS}
+  test(name, find_program('sh'), workdir: meson.project_source_root(), suite: row[0].split(),
+    timeout: row[2], args: ['-c', 'echo $0 >>ran; . ./$0.sh', name, '--seed', '7', files(row[1])])
 endforeach
 """
+UNIT = ["unit", "test/unit/cell/a_test.c", 30]
+# Each test has its suites, its file and its timeout.
+GATE = {"unit": ["tidy", *UNIT[1:]],
+        "lock": ["cell", "test/cell/locks/lock_test.py", 30],
+        "storm": ["cell nightly", "test/cell/locks/storm_test.py", 30],
+        "backup": ["cell nightly", "test/cell/storage/backup_test.py", 900],
+        "seeds": ["nightly", "test/sim/soak", 900],
+        "chart": ["kubernetes cell nightly", "test/kubernetes/chart_test.py", 900]}
+RACE, LIBRARY, PAGE = "libchubby/transport/race.c", "test/lib/cell.py", "docs/backup.md"
 LATE = "echo 'not ok 1 case: too slow [late]'; exit 1"
 LATE_ONCE = f'[ "$(grep -c $0 ran)" = 2 ] || {{ {LATE}; }}'
 
@@ -28,12 +37,15 @@ cases.side_by_side(2)
 
 
 class Project:
-    def __init__(self, top, names):
-        self.top, self.names = top, names
-        for name in RUNNER:
+    def __init__(self, top, tests):
+        self.top, self.names, self.order = top, list(tests), []
+        for name in *RUNNER, RACE, LIBRARY, PAGE, "README.md", *(row[1] for row in tests.values()):
             (top / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(f"{TOP}/{name}", top / name)
-        (top / "meson.build").write_text(MESON.replace("NAMES", repr(list(self.names))))
+            if name in RUNNER:
+                shutil.copy(f"{TOP}/{name}", top / name)
+            else:
+                (top / name).write_text(PAGE if "backup_test" in name else "")
+        (top / "meson.build").write_text(MESON.replace("{TESTS}", repr(tests)))
         self.git("init", "-q")
         self.git("add", ".")
         self.commit()
@@ -43,7 +55,10 @@ class Project:
             ["git", "-c", "user.name=test", "-c", "user.email=test@example.org",
              "-c", "commit.gpgsign=false", *words], cwd=self.top, text=True).strip()
 
-    def commit(self):
+    def commit(self, *changed):
+        for name in changed:
+            with open(self.top / name, "a", encoding="utf-8") as f:
+                f.write("\n")
         self.git("commit", "-qam", "change", "--allow-empty", "--no-verify")
 
     def run(self, *options, ci="", **scripts):
@@ -58,34 +73,87 @@ class Project:
                            stderr=subprocess.STDOUT, check=False)
         print(r.stdout.replace("VIOLATED", "violated").replace("Sanitizer", " sanitizer")
               .replace("[late]", "(late)"))
-        return r.returncode, sorted((self.top / "ran").read_text().split()), r.stdout
+        self.order = (self.top / "ran").read_text().split()
+        return r.returncode, sorted(self.order), r.stdout
+
+    def gate(self, **scripts):
+        return self.run("--release", "--resume", **scripts)[:2]
 
 
 @contextlib.contextmanager
-def project(names=("first", "second")):
+def project(names=("first", "second"), tests=None):
     cases.needs("git")
     with tempfile.TemporaryDirectory(prefix="small project ") as top:
-        yield Project(pathlib.Path(top), names)
+        yield Project(pathlib.Path(top), tests or dict.fromkeys(names, UNIT))
 
 
 @case
 def failure():
-    """a failure is not repeated, not even by --resume, which starts over on a new commit"""
+    """a failure is repeated only by --resume, which lists it, and a change invalidates CI"""
     with project() as p:
         status, ran, said = p.run(second="exit 1")
         assert (status, ran) == (1, ["first", "second"])
         assert said.endswith("\n1 passed, 1 failed, 0 skipped\n")
-        assert p.run("--resume")[:2] == (1, [])
         head = p.git("rev-parse", "HEAD")
         lines = (p.top / f"build/test-results/{head}.jsonl").read_text().splitlines()
         records = [json.loads(line) for line in lines]
         assert sorted((r["name"], r["result"]) for r in records) == [
             ("first", "OK"), ("second", "FAIL")]
         assert all(r["commit"] == head and r["seed"] == "7" and r["wall_s"] > 0 for r in records)
-        assert p.run("--part", "sec")[:2] == (0, ["second"])
-        assert p.run("--resume")[:2] == (1, [])
-        p.commit()
+        assert p.run("--part", "fir")[:2] == (0, ["first"])
+        assert p.run("--resume", second="exit 1")[:2] == (1, ["second"])
+        status, ran, said = p.run("--resume")
+        assert (status, ran) == (0, ["second"]) and said.count("repeated: build: second") == 2
+        p.commit("README.md")
         assert p.run("--resume")[:2] == (0, ["first", "second"])
+
+
+@case
+def changed_inputs():
+    """the gate repeats a test only if its inputs have changed, and CI after every change"""
+    everything = ["backup", "lock", "seeds", "storm", "unit"]
+    with project(tests=GATE) as p:
+        assert p.gate() == (0, everything)
+        assert p.gate() == (0, [])
+        for changed, repeated in ((RACE, everything),
+                                  (GATE["storm"][1], ["lock", "storm", "unit"]),
+                                  (GATE["seeds"][1], ["lock", "seeds", "unit"]),
+                                  (LIBRARY, ["backup", "lock", "storm", "unit"]),
+                                  (PAGE, ["backup", "lock", "unit"]),
+                                  ("README.md", ["lock", "unit"])):
+            p.commit(changed)
+            assert p.gate() == (0, repeated), changed
+
+
+@case
+def stages():
+    """the gate's own tests come first, CI's results count, and Kubernetes has its own verdict"""
+    bounds = '[ "$CHUBBY_TEST_RELEASE" = 1 ]'
+    with project(tests=GATE) as p:
+        assert p.run("--release", lock=bounds, storm=bounds, unit=f"! {bounds}")[0] == 0
+        assert p.order == ["storm", "seeds", "backup", "lock", "unit"], p.order
+        p.commit(RACE)
+        assert p.run("--all")[:2] == (0, ["lock", "unit"])
+        assert p.gate(lock="exit 1") == (1, ["backup", "lock", "seeds", "storm"])
+        assert p.run("--all")[0] == 0
+        assert p.run("--release", "--part", "kubernetes", chart="exit 1")[:2] == (1, ["chart"])
+        assert p.gate() == (0, ["lock"])
+
+
+@case
+def lasting_failure():
+    """a failed test runs again with its seed after any commit, until it passes"""
+    note = "echo $CHUBBY_TEST_FIRST_SEED >>seeds; "
+    with project(tests=GATE) as p:
+        assert p.gate(seeds=note + "exit 1")[0] == 1
+        p.commit("README.md")
+        assert p.gate(seeds=note + "exit 1") == (1, ["lock", "seeds", "unit"])
+        p.commit(RACE)
+        assert p.gate(seeds=note + ":")[0] == 0
+        p.commit(RACE)
+        assert p.gate(seeds=note + ":")[0] == 0
+        *kept, new = (p.top / "seeds").read_text().split()
+        assert kept == 3 * [kept[0]] and new != kept[0]
 
 
 @case
@@ -112,21 +180,22 @@ def by_time():
         assert "repeated: build: test1 (FAIL, seed 7)\n    not ok 1 case: too slow" in said
         assert said.endswith("Repeated tests: 5.\n\n6 passed, 0 failed, 0 skipped\n")
         assert p.run(**dict.fromkeys(names, LATE_ONCE))[:2] == (1, names)
-        assert p.run("--resume")[:2] == (1, [])
         assert p.run(test0=LATE)[:2] == (1, ["test0", *names])
-        assert p.run("--resume")[:2] == (1, [])
+        assert p.run("--resume", test0=LATE)[:2] == (1, ["test0", "test0"])
 
 
 @case
 def unsafe():
-    """a safety violation fails every later run on its commit, and so does a sanitizer report"""
+    """a safety violation or a sanitizer report fails every run until its inputs change"""
     for fault in "echo VIOLATED two holders; exit 1", "echo ERROR: Address''Sanitizer: overflow":
         with project() as p:
             assert p.run(first=fault)[0] == 1
             status, _, said = p.run("--resume")
             assert status == 1 and said.endswith("\n1 passed, 1 failed, 0 skipped\n")
             assert p.run()[0] == 1
-            p.commit()
+            p.commit("README.md")
+            assert p.run()[0] == 1
+            p.commit(RACE)
             assert p.run()[0] == 0
 
 
@@ -138,11 +207,11 @@ def killed():
         killer = f"timeout 20 sh -c '{logged}' late; kill -9 -$(cat group)"
         assert p.run(first=LATE, second=killer)[0] == -9
         assert p.run("--resume")[:2] == (0, ["first", "second"])
-        p.commit()
+        p.commit(RACE)
         killer = killer.replace("late", "VIOLATED")
         assert p.run(first="echo VIOLATED two holders; exit 1", second=killer)[0] == -9
         status, _, said = p.run("--resume")
-        assert status == 1 and "fails every run on this commit" in said
+        assert status == 1 and "fails every run until" in said
 
 
 @case

@@ -1,16 +1,20 @@
 """Which tests each level of test/run selects, and which files test/lint selects."""
+import collections
 import functools
 import json
+import os
 import pathlib
 import re
 import runpy
 import shutil
 import subprocess
+import sys
 import tempfile
 
 from lib import cases
 from lib.cases import case
 from lib.cell import BUILD, TOP
+from runner import inputs
 
 PLAN = runpy.run_path(f"{TOP}/test/plan")
 SANITIZERS = {"build-asan": ["-Db_sanitize=address,undefined"],
@@ -40,14 +44,19 @@ def defined(build):
 
 
 def selected(level, part="", shard="1/1"):
-    return [(phase.build, name) for title, phase in PLAN["PHASES"].items()
-            for name in PLAN["tests_of"](level, title, directory_of(phase.build), part, shard)]
+    return [(phase.build, name) for stage in (PLAN["STAGES"] if level == "release" else [""])
+            for title, phase in PLAN["PHASES"].items() for name in
+            PLAN["tests_of"](level, title, directory_of(phase.build), part, shard, stage)]
 
 
 @case
 def gate_and_soak():
     """the gate and the soak tests together contain every test, and the gate contains CI"""
     gate, soak = set(selected("release")), set(selected("soak"))
+    kubernetes = set(selected("release", "kubernetes"))
+    assert ("build", "podman") in kubernetes and kubernetes & gate == {("build", "kubernetes")}
+    assert {("build", f"{name}-long") for name in PLAN["SHORTENED"]} < gate
+    gate |= kubernetes | {("build", name) for name in PLAN["SHORTENED"]}
     for build in "build", *SANITIZERS:
         names = [name for name, _ in defined(build)]
         assert len(names) == len(set(names)), {name for name in names if names.count(name) > 1}
@@ -56,6 +65,30 @@ def gate_and_soak():
                    if "checked" in suites}
     assert not everything - gate - soak, everything - gate - soak
     assert set(selected("all")) < gate
+    assert {path.name.removesuffix("_test.c") for path in pathlib.Path(TOP).glob("test/**/*_test.c")
+            if b"assert_in_time(" in path.read_bytes()} == PLAN["BOUNDED"]
+
+
+@case
+def inputs_of_tests():
+    """every folder that other tests import is listed as shared, and each test knows its folders"""
+    os.chdir(TOP)
+    sources = {str(path): path.read_bytes() for path in pathlib.Path("test").rglob("*")
+               if path.is_file() and (path.suffix == ".py" or os.access(path, os.X_OK))}
+    homes = collections.defaultdict(set)
+    for path in map(pathlib.Path, sources):
+        for module in (path.stem, path.parent.name) if path.suffix == ".py" else ():
+            homes[module].add(inputs.folder_of(str(path)))
+    for path, text in sources.items():
+        for module in map(bytes.decode, re.findall(rb"(?m)^\s*(?:from|import) (\w+)", text)):
+            assert (module in {*sys.stdlib_module_names, "runner"} or not homes[module] or
+                    homes[module] & {inputs.folder_of(path), *inputs.SHARED}), (path, module)
+    folders = {name: inputs.own_folders(test) for name, test in inputs.defined.tests(BUILD).items()}
+    assert folders["fence_nfs"] == {"test/cell/fencing"}
+    assert folders["upgrade-0.4.0"] >= {"test/cell/replication", "test/cell/locks"}
+    assert folders["spec-log-new-seeds"] == {"test/spec", "test/sim"}
+    own = {name for name, suites in defined("build") if "nightly" in suites}
+    assert all(map(folders.get, own)), [name for name in own if not folders[name]]
 
 
 def cases_of(path):
@@ -140,6 +173,7 @@ def parts_and_shards():
     assert all(shards) and sorted(sum(shards, [])) == sorted(selected("soak"))
     assert selected("all", "selec") == [("build", "selection")]
     assert ("build", "sim-chaos") in selected("all", "slow")
+    assert ("build", "sim-new-seeds-long") in selected("soak", "before-release")
     assert {build for build, _ in selected("all", "tsan")} == {"build-tsan"}
 
 

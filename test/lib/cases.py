@@ -101,8 +101,8 @@ def run_again(**environment: str) -> int:
 
 def violated(evidence: Any) -> str:
     """Returns the message of a failed safety check, such as two holders, a lost write or a stale
-    read: `assert holders <= 1, cases.violated(holders)`. Such a failure fails every run on its
-    commit, so a check that a slow machine can fail must not use this."""
+    read: `assert holders <= 1, cases.violated(holders)`. Such a failure fails every run until
+    the test or the product changes, so a check that a slow machine can fail must not use this."""
     return f"VIOLATED {evidence}"
 
 

@@ -2,7 +2,7 @@
 
 test/run names each log run.COMMIT.MODE.RUN.PHASE. COMMIT ends with -dirty if tracked files differ
 from the commit. MODE says whether time bounds and random seeds apply, and RUN identifies the run.
-It contains -resumed after --resume, and ends with -ci if CI=true was set.
+It contains -resumed after --resume, -seedN if it has new seeds, and ends with -ci if CI=true.
 """
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ import json
 import pathlib
 import re
 from typing import Any, Iterator
+
+from runner import inputs
 
 DIRECTORY = pathlib.Path("build/test-results")
 LOGS = "build*/meson-logs/run.*"
@@ -127,6 +129,12 @@ def load(commit: str) -> list[Record]:
             if fields.keys() == names]
 
 
+def load_all() -> list[Record]:
+    """Returns the records of all commits, the oldest first."""
+    return sorted((r for path in DIRECTORY.glob("*.jsonl") for r in load(path.stem)),
+                  key=lambda r: r.started)
+
+
 def collect() -> None:
     """Records the results that are only in Meson's logs, also those of a run that was killed."""
     DIRECTORY.mkdir(parents=True, exist_ok=True)
@@ -139,8 +147,8 @@ def collect() -> None:
             file.writelines(line + "\n" for line in new)
 
 
-def prune(commit: str) -> None:
-    """Removes the logs that no report about this commit can refer to. The records remain."""
+def prune() -> None:
+    """Removes the logs of modified trees and of other products. The records remain."""
     for log in pathlib.Path().glob(LOGS):
-        if log.name.split(".")[1] != commit.removesuffix("-dirty"):
+        if inputs.product_has_changed(log.name.split(".")[1]):
             log.unlink()

@@ -116,7 +116,7 @@ if not sanitized
   test('sim-new-seeds', find_program('soak'), args: sim_exe, suite: ['sim', 'slow', 'nightly'],
     timeout: 3000, priority: 1)
   test('sim-new-seeds-long', find_program('soak'), args: [sim_exe, '--rounds', '6'],
-    suite: ['sim', soak], timeout: 14400)
+    suite: ['sim', release_soak], timeout: 14400)
 endif
 
 # Checks that scripts give the recorded story.
