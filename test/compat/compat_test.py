@@ -1,6 +1,7 @@
 """The previous release's own tests pass with this build. --release selects another release.
 
 Each row of selection.txt is a case, and differences.txt lists the failures that are expected.
+A row that would only repeat a current test runs only if it is named.
 """
 import os
 import re
@@ -13,6 +14,7 @@ from lib import cases, go
 
 cases.OPTIONS.setdefault("release", "previous")
 import old_tree  # noqa: E402
+import repeats  # noqa: E402
 from lib import release  # noqa: E402
 
 IS_FULL = cases.RELEASE or cases.LONG
@@ -124,7 +126,10 @@ def add_case(row, test, selection):
             judge(row, *runner(top, room, test.split(), in_ci, omitted))
 
     check.__doc__ = f"{test} of release {release.LISTED[0] if release.LISTED else release.NAME}"
-    globals()[row] = (cases.case if in_ci or "*" in selection else cases.nightly_case)(check)
+    if repeats.is_repetition(test, IS_FULL):
+        globals()[row] = cases.long_case(check)
+    else:
+        globals()[row] = (cases.case if in_ci or "*" in selection else cases.nightly_case)(check)
 
 
 ROWS = {row: rest for row, *rest in table("selection.txt")}
