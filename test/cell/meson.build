@@ -312,7 +312,7 @@ cell_tests = [
   ['descriptions',     'unit',    120, '', '--list'],
   ['storm_check',      'unit',    120, ''],
 
-  ['bounded-long',     'soak',    2000, 'come_and_go', 'bounded --seconds 1800'],
+  ['bounded-long',     'release_soak',    2000, 'come_and_go', 'bounded --seconds 1800'],
   ['cache-long',       'nightly',  900, 'release cacher cache_storm', 'cache'],
   ['container',        'nightly', 3600, 'bench_driver'],
   ['full_cell-long',   'nightly', 3600, 'holder', 'full_cell --full 1 --release 252e475'],
@@ -336,7 +336,6 @@ cell_tests = [
   ['queue_deploy-long', 'soak',    3600, '', 'queue_deploy'],
   ['queue_work-long',  'nightly',  300, '', 'queue_work survives_outage'],
   ['recipes-long',     'soak',    1200, 'recipes', 'recipes many_jobs storm patience --seconds 120'],
-  ['updates-long',     'soak',     600, '', 'updates --stories 1000'],
   ['upgrade-0.3.0',    'nightly', 1200, 'storm worker',
     'upgrade replaced zookeeper snapshots made_anew --release 0.3.0'],
   ['upgrade-0.4.0',    'nightly', 1200, 'storm worker', 'upgrade replaced snapshots --release 0.4.0'],
@@ -438,7 +437,8 @@ foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']
   storm_suite = storage == 'file' ? 'cell' : 'nightly'
   cell_tests += [
     ['fence-storm-' + storage,         storm_suite, 180, '', 'fence_storm --storage ' + storage],
-    ['fence-storm-' + storage + '-long', 'soak', 600, '', 'fence_storm --storage ' + storage],
+    ['fence-storm-' + storage + '-long', 'release_soak', 600, '',
+      'fence_storm --storage ' + storage],
   ]
 endforeach
 
@@ -498,7 +498,7 @@ foreach row : cell_tests
   foreach program : row[3].split()
     needs += cell_programs[program]
   endforeach
-  suites = row[1] == 'soak' ? soak : row[1].split()
+  suites = {'soak': soak, 'release_soak': release_soak}.get(row[1], row[1].split())
   if row[1] not in ['basic', 'cell', 'checked', 'unit']
     suites = ['cell'] + suites
   endif

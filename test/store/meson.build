@@ -17,8 +17,8 @@ test('store-cuts', cuts_exe, args: ['--cuts', sanitized ? '600' : '2000'], suite
 test('store-scenarios', cuts_exe, args: ['--scenarios'], suite: ['unit', 'slow'], timeout: 120)
 test('store-failures', cuts_exe, args: ['--failures', '97', '--seeds', '1'],
   suite: ['unit', 'slow', 'nightly'], timeout: 300, priority: 1)
-test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '60'], suite: soak,
-  timeout: 3600)
+test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '60'],
+  suite: release_soak, timeout: 3600)
 
 # Single bits flip in the files of a replica that was stopped.
 flips_main = files('flips.c')
@@ -29,7 +29,7 @@ test('store-flips', flips_exe, suite: ['unit', 'slow', 'nightly'], timeout: 120)
 # This bit is in free space that the first write of a start uses.
 test('store-flips-start', flips_exe, args: ['--file', 'log.db', '--story', '1', '--bit', '92367'],
   suite: 'unit')
-test('store-flips-all', flips_exe, args: ['--flips', '10000'], suite: soak, timeout: 3600)
+test('store-flips-all', flips_exe, args: ['--flips', '10000'], suite: release_soak, timeout: 3600)
 
 # Both with bugs to plant in the store (mutants.txt); see test/sim/mutate.
 store_mutant_table = files('mutants.txt')

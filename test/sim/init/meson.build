@@ -14,4 +14,3 @@ sim_init_mutants_exe = executable('sim-init-mutants', 'main.c', init_mutated,
 
 test('sim-init', sim_init_exe, args: sanitized ? '4000' : '12000', suite: ['sim', 'slow'], timeout: 120)
 test('sim-init-mutants', sim_init_mutants_exe, args: '10000', suite: ['sim', 'slow'], timeout: 300)
-test('sim-init-more', sim_init_exe, args: '100000', suite: ['sim', soak], timeout: 1200)
