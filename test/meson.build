@@ -54,7 +54,7 @@ test('results', python, args: cell_run + files('results_test.py'), suite: 'unit'
 test('results-crash', python, args: cell_run + files('results_test.py') + ['crashed_replica'],
   suite: 'cell', env: cell_env, timeout: 120, depends: [chubbyd_exe, chubby_exe])
 test('resume', python, args: cell_run + files('resume_test.py'), suite: 'lint',
-  env: cell_env, timeout: 600)
+  env: cell_env, timeout: 900)
 test('selection', python, args: cell_run + files('selection_test.py'), suite: 'lint', env: cell_env,
   timeout: 300)
 

@@ -138,6 +138,8 @@ def stages():
         assert p.run("--all")[0] == 0
         assert p.run("--release", "--part", "kubernetes", chart="exit 1")[:2] == (1, ["chart"])
         assert p.gate() == (0, ["lock"])
+        assert p.run("--all", lock="exit 1")[0] == 1
+        assert p.gate(lock=bounds) == (1, ["lock"])
 
 
 @case
@@ -148,12 +150,14 @@ def lasting_failure():
         assert p.gate(seeds=note + "exit 1")[0] == 1
         p.commit("README.md")
         assert p.gate(seeds=note + "exit 1") == (1, ["lock", "seeds", "unit"])
+        (p.top / RACE).write_text("an uncommitted fix")
+        assert p.run("--release", "--part", "seeds", seeds=note + ":")[0] == 0
         p.commit(RACE)
         assert p.gate(seeds=note + ":")[0] == 0
         p.commit(RACE)
         assert p.gate(seeds=note + ":")[0] == 0
         *kept, new = (p.top / "seeds").read_text().split()
-        assert kept == 3 * [kept[0]] and new != kept[0]
+        assert kept == 4 * [kept[0]] and new != kept[0]
 
 
 @case

@@ -1,8 +1,8 @@
 """Decides whether the inputs of a test have changed since the commit of its last result.
 
-The inputs are the product, the test's own folders, and the documents that these folders name. A
-test on real cells also has the shared folders as inputs. Paths are relative to the checkout, which
-is the working directory.
+The inputs are the product, the test's own folders, the documents that these folders name, and the
+folders that all tests of its kind share. Paths are relative to the working directory, which must be
+the top of the checkout.
 """
 from __future__ import annotations
 
@@ -14,11 +14,17 @@ from pathlib import PurePosixPath as Path
 
 from runner import defined
 
-# Tests in other folders import these. test/selection_test.py checks that the list is complete.
-SHARED = {"docs/examples", "test/bench", "test/cell", "test/cell/exclusion", "test/cell/fencing",
-          "test/cell/programs", "test/chaos", "test/conformance", "test/fleet", "test/lib"}
-# These count as the product, because programs of every kind of test are built with them.
-BUILT_IN = {"test/lin", "test/meson.build", "test/unit/cases.c", "test/unit/cases.h"}
+ON_CELLS = defined.REAL_CELLS | {"kubernetes"}
+# Tests on real cells import these folders, and run the programs below these paths.
+# test/selection_test.py checks that no import is missing.
+SHARED = {"docs/examples", "test/access", "test/bench", "test/cell", "test/cell/exclusion",
+          "test/cell/fencing", "test/cell/programs", "test/chaos", "test/conformance", "test/fleet",
+          "test/lib"}
+SHARED_PROGRAMS = "test/cell/zookeeper/curator/", "test/go/user/"
+# The other tests use the fixtures and generators below these paths.
+SHARED_BY_OTHERS = "test/sim/", "test/unit/"
+# These count as the product, because they affect tests of every kind.
+BUILT_IN = {"test/lin", "test/meson.build", "test/tsan.supp"}
 
 
 def git(*words: str) -> list[str] | None:
@@ -27,10 +33,14 @@ def git(*words: str) -> list[str] | None:
     return None if done.returncode else [os.fsdecode(s) for s in done.stdout.split(b"\0") if s]
 
 
+def is_older(commit: str, other: str) -> bool:
+    return commit != other and git("merge-base", "--is-ancestor", commit, other) is not None
+
+
 def folder_of(path: str) -> str:
-    """A folder includes its subfolders, except for test/cell and test/unit."""
+    """A folder includes its subfolders, except for test/cell."""
     parts = Path(path).parts[:-1]
-    return "/".join(parts[:3 if parts[1:2] in (("cell",), ("unit",)) else 2])
+    return "/".join(parts[:3 if parts[1:2] == ("cell",) else 2])
 
 
 def is_document(path: str) -> bool:
@@ -84,6 +94,12 @@ def have_changed(commit: str, build: str, name: str) -> bool:
         return False
     if test is None or product_has_changed(commit):
         return True
-    folders = set(map(folder_of, changed_files(commit)))
-    return bool(own_folders(test) & (folders | readers(commit)) or
-                test.suites & defined.REAL_CELLS and folders & SHARED)
+    changed, own = changed_files(commit), own_folders(test)
+    folders = set(map(folder_of, changed))
+    if own & (folders | readers(commit)):
+        return True
+    if not test.suites & ON_CELLS:
+        return any(path.startswith(SHARED_BY_OTHERS) for path in changed)
+    # The tests of test/compat omit what the current tests of the tool and of Python repeat.
+    shared = SHARED_PROGRAMS + (("test/cell/", "test/python/") if "test/compat" in own else ())
+    return bool(folders & SHARED) or any(path.startswith(shared) for path in changed)

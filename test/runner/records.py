@@ -129,9 +129,9 @@ def load(commit: str) -> list[Record]:
             if fields.keys() == names]
 
 
-def load_all() -> list[Record]:
-    """Returns the records of all commits, the oldest first."""
-    return sorted((r for path in DIRECTORY.glob("*.jsonl") for r in load(path.stem)),
+def load_all(pattern: str) -> list[Record]:
+    """Returns the records of the commits that match, the oldest first."""
+    return sorted((r for path in DIRECTORY.glob(f"{pattern}.jsonl") for r in load(path.stem)),
                   key=lambda r: r.started)
 
 
@@ -147,8 +147,9 @@ def collect() -> None:
             file.writelines(line + "\n" for line in new)
 
 
-def prune() -> None:
+def prune(commit: str) -> None:
     """Removes the logs of modified trees and of other products. The records remain."""
     for log in pathlib.Path().glob(LOGS):
-        if inputs.product_has_changed(log.name.split(".")[1]):
+        own = log.name.split(".")[1]
+        if own != commit.removesuffix("-dirty") and inputs.product_has_changed(own):
             log.unlink()
