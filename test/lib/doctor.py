@@ -2,8 +2,8 @@
 import json
 
 
-def doctor(cell, *options):
-    r = cell.chubby("doctor", "--json", *options, check=False)
+def doctor(cell, *options, tls=None):
+    r = cell.chubby("doctor", "--json", *options, check=False, tls=tls)
     said = json.loads(r.stdout)
     return r.returncode, said["verdict"], said["findings"]
 

@@ -60,6 +60,8 @@ def remove_election(c):
     """rm -r keeps the address of a held election; leader and doctor report a missing one"""
     app = "/ls/local/app"
     path, plain = f"{app}/election", "/ls/local/locked-directory"
+    # With TLS, doctor examines elections only for an administrator, who may read every node.
+    tls = c.tls_of("administrator") if c.production else None
     c.chubby("mkdir", plain)
     holders = [start(c, "lock", "--owner", "backup", plain, "--", "sleep", "60")]
     try:
@@ -75,14 +77,15 @@ def remove_election(c):
         c.refuses(1, "is held, but its leader has no published address", "leader", path)
         told = json.loads(c.chubby("leader", "--json", path, check=False).stdout)
         assert told["held_without_address"] and told["address"] is None, told
-        (note,) = cells.wait_for("a finding", lambda: found(doctor(c)[2], "elections", "note"))
+        (note,) = cells.wait_for("a finding",
+                                 lambda: found(doctor(c, tls=tls)[2], "elections", "note"))
         assert note["finding"].startswith(f"{path} is held"), note
     finally:
         for p in holders:
             p.terminate()
             p.communicate(timeout=30)
     c.refuses(1, "nobody leads", "leader", path)
-    assert not found(doctor(c)[2], "elections", "note")
+    assert not found(doctor(c, tls=tls)[2], "elections", "note")
     # An address file does not protect a directory whose lock is free.
     member = start(c, "register", "--name", "leader", path, "value")
     try:
