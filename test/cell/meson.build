@@ -272,7 +272,7 @@ cell_tests = [
   ['upgrade-252e475',  'nightly', 900, 'storm worker',
     'upgrade replaced old_master snapshots --release 252e475'],
   ['upgrade-previous', 'cell',    900, 'storm worker',
-    'upgrade replaced snapshots --release previous'],
+    'upgrade replaced snapshots reports --release previous'],
   ['watch',            'cell',    300, 'watchers'],
   ['web',              'nightly', 360, ''],
   ['web_tls',          'cell',    240, ''],
