@@ -13,7 +13,7 @@ foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'm
     'reserve', 'safety', 'shutdown', 'callables', 'exit', 'barrier_restart', 'claims',
     'pools', 'outage', 'pytest_plugin', 'essentials', 'fenced_transaction', 'giving_up']
   test('python-' + name, python, args: cell_run + files(name + '_test.py'),
-    suite: name in ['alike', 'greenlets', 'servers'] ? ['cell', 'nightly'] : 'cell',
+    suite: name == 'servers' ? ['cell', 'nightly'] : 'cell',
     timeout: 300, priority: 100, env: cell_env, depends: python_needs)
 endforeach
 foreach name : ['process', 'faults', 'sharing', 'servers', 'waiters']

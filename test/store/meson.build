@@ -16,7 +16,7 @@ test('store-cuts', cuts_exe, args: ['--cuts', sanitized ? '600' : '2000'], suite
   timeout: 120)
 test('store-scenarios', cuts_exe, args: ['--scenarios'], suite: ['unit', 'slow'], timeout: 120)
 test('store-failures', cuts_exe, args: ['--failures', '97', '--seeds', '1'],
-  suite: ['unit', 'slow', 'nightly'], timeout: 300, priority: 1)
+  suite: ['unit', 'slow'], timeout: 300, priority: 1)
 test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '60'],
   suite: release_soak, timeout: 3600)
 
@@ -25,7 +25,7 @@ flips_main = files('flips.c')
 flips_sources = files('flip_host.c', 'flip_truth.c', 'place.c')
 flips_exe = executable('flips', flips_main, flips_sources,
   include_directories: [lib_inc, daemon_inc], dependencies: [store_dep, engine_dep])
-test('store-flips', flips_exe, suite: ['unit', 'slow', 'nightly'], timeout: 120)
+test('store-flips', flips_exe, suite: ['unit', 'slow'], timeout: 120)
 # This bit is in free space that the first write of a start uses.
 test('store-flips-start', flips_exe, args: ['--file', 'log.db', '--story', '1', '--bit', '92367'],
   suite: 'unit')
