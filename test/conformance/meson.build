@@ -87,7 +87,8 @@ foreach client, needs : conformance_clients
       cell_programs['hold_contract'], cell_programs['cache_library'], cell_programs['several'],
       cell_programs['async'], cell_programs['told'], cell_programs['holder'],
       cell_programs['recipes'], cell_programs['fence_counter'], cell_programs['nfs_shim'],
-      cell_programs['rename_shim'], unit_programs['session_cache'], unit_programs['session_claim']])
+      cell_programs['rename_shim'], unit_programs.get('session_cache', []),
+      unit_programs.get('session_claim', [])])
 endforeach
 server_needs = [chubbyd_exe, chubby_exe]
 foreach name, program : unit_programs
