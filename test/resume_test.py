@@ -161,6 +161,18 @@ def lasting_failure():
 
 
 @case
+def failure_on_modified_tree():
+    """a failure on a modified tree outweighs an earlier pass, so its test runs again"""
+    with project(tests=GATE) as p:
+        assert p.gate()[0] == 0
+        (p.top / "README.md").write_text("an uncommitted change")
+        assert p.run("--release", "--part", "storm", storm="exit 1")[:2] == (1, ["storm"])
+        p.commit()
+        status, ran, said = p.run("--release", "--resume", "--part", "short")
+        assert (status, ran) == (0, ["storm"]) and "repeated: build: storm" in said
+
+
+@case
 def earlier_runs():
     """CI runs what an earlier run has skipped, and records in an earlier format do no harm"""
     with project() as p:

@@ -87,6 +87,8 @@ def inputs_of_tests():
     assert folders["fence_nfs"] == {"test/cell/fencing"}
     assert folders["upgrade-0.4.0"] >= {"test/cell/replication", "test/cell/locks"}
     assert folders["spec-log-new-seeds"] == {"test/spec", "test/sim"}
+    assert "test/java" in folders["conformance-java-planted"] - folders["conformance-go-planted"]
+    assert {"test/cell/storage", "test/unit"} <= folders["conformance-server-planted"]
     own = {name for name, suites in defined("build") if "nightly" in suites}
     assert all(map(folders.get, own)), [name for name in own if not folders[name]]
 

@@ -75,10 +75,18 @@ def readers(commit: str) -> set[str]:
     return {"test/cell/docs", *map(folder_of, naming)}
 
 
+def detectors(test: defined.Test) -> list[str]:
+    """Returns the tests that must detect the bugs which conformance-CLIENT-planted plants."""
+    tables = pathlib.Path("test/conformance").glob("planted*.txt")
+    rows = (line.split() for table in tables for line in table.read_text("utf-8").splitlines())
+    return [os.path.abspath(row[3]) for row in rows
+            if len(row) > 3 and test.name == f"conformance-{row[0]}-planted"]
+
+
 def own_folders(test: defined.Test) -> set[str]:
     """Returns the folders of the files in its command, and of the programs that it needs."""
     words = test.command
-    files = [*words, *test.sources]
+    files = [*words, *test.sources, *(detectors(test) if test.name.endswith("-planted") else ())]
     for word, name in zip(words, words[1:]):
         if word.endswith("test/cell/run"):
             files.remove(word)
