@@ -1,6 +1,7 @@
 """An outage blocks the application only for a limited time, and leaves no lock behind."""
 import asyncio
 import contextlib
+import threading
 import time
 from typing import Any, Iterator
 
@@ -167,3 +168,25 @@ def own_waiter() -> None:
         client.delete(jobs.path, recursive=True)
         jobs.put(b"x")
         assert waiter.result().data == b"x"
+
+
+@case
+def grant_before_listener() -> None:
+    """a lock that is granted after an outage is kept, although a listener has not returned yet"""
+    def listener(state: chubby.State) -> None:
+        if state is chubby.State.SUSPENDED:
+            is_suspended.set()
+            may_return.wait(PATIENCE_S)
+
+    is_suspended, may_return, name = threading.Event(), threading.Event(), path()
+    with chubby.Client(lease=2) as client, client.lock(path(), lock_delay=60):
+        client.add_listener(listener)
+        try:
+            with silence():
+                assert is_suspended.wait(PATIENCE_S)
+            with client.lock(name, lock_delay=0) as hold:
+                # A false loss would be reported by another thread, just after the grant.
+                time.sleep(0.3)
+                assert hold.is_held
+        finally:
+            may_return.set()

@@ -86,7 +86,7 @@ class Grant:
         elif session.is_over:
             self.lose("its session has ended")
         else:
-            session.limit_doubt(self.lock_delay)
+            session.limit_doubt(self.lock_delay, is_new=True)
 
     def note_user(self) -> None:
         self.users.add(weakref.ref(current_thread(), self.users.discard))

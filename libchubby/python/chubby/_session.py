@@ -204,11 +204,11 @@ class Session:
         for delay in {grant.lock_delay for grant in grants}:
             self.limit_doubt(delay)
 
-    def limit_doubt(self, lock_delay: float) -> None:
+    def limit_doubt(self, lock_delay: float, is_new: bool = False) -> None:
         """In jeopardy, reports grants with this lock-delay as lost when the delay is over.
 
         The delay counts from the end of the lease, which is long before the jeopardy event if the
-        process was paused.
+        process was paused. A new grant can overtake the event that ends the jeopardy.
         """
         jeopardy = self._jeopardy
         if jeopardy is None:
@@ -216,6 +216,8 @@ class Session:
 
         def wait() -> float:
             try:
+                if is_new and self.is_safe:
+                    return _LOOK_SECONDS
                 overdue_ms = self.use_if_open(
                     lambda: lib.chubby_session_lease_overdue_ms(self.cell)) or 0
                 return min(_DRIFT * lock_delay - overdue_ms / 1000, _LOOK_SECONDS)

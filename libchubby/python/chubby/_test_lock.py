@@ -45,7 +45,7 @@ class _Offline:
         """Answers a grant's two questions: for its facts, and whether it is held."""
         return self.token, f"test:{self.token}:{self.path}".encode(), self.path.encode()
 
-    def limit_doubt(self, _lock_delay: float) -> None:
+    def limit_doubt(self, _lock_delay: float, **_options: bool) -> None:
         """There is no lease that could run out."""
 
     async def release(self, _a: Attempt) -> None:
