@@ -101,12 +101,10 @@ static json_t *json_of_hold(const struct wire_hold *h, const char *path, int64_t
 
 static void line_add_outcome(const struct hold_report *r)
 {
-	const char *name = r->signal < NSIG ? sigabbrev_np((int)r->signal) : NULL;
-
 	if (r->signal != 0) {
 		line_add("the command was killed by signal %" PRIu32, r->signal);
-		if (name != NULL)
-			line_add(" (SIG%s)", name);
+		if (r->signal < NSIG)
+			line_add(" (%s)", strsignal((int)r->signal));
 	} else if (r->exit_status != 0) {
 		line_add("the command failed with status %" PRIu32, r->exit_status);
 	} else {

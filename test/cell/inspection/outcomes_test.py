@@ -79,7 +79,7 @@ def commands():
         assert len(holds(c, "--failed")) == 3 * len(forms) and not holds(c, "--abnormal")
         await_losses(c, 0)
         for end, text in (("good", "the command succeeded"), ("bad", "failed with status 3"),
-                          ("killed", "killed by signal 9 (SIGKILL)")):
+                          ("killed", "killed by signal 9 (Killed)")):
             assert text in c.chubby("history", f"{JOBS}/plain-{end}").stdout
         assert "no failed command" in c.chubby("history", "--failed", f"{JOBS}/plain-good").stderr
         c.chubby("lock", "--once-per", "1h", f"{JOBS}/once-good", "--", "false")
