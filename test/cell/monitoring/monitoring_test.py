@@ -88,6 +88,8 @@ def names():
     dashboard = json.loads(read("deploy", "monitoring", "dashboard.json"))
     queries = [t["expr"] for panel in dashboard["panels"] for t in panel["targets"]]
     rule_file = read("deploy", "monitoring", "alerts.yml")
+    assert read("deploy", "helm", "chubby", "files", "alerts.yml").endswith(rule_file), \
+        "the chart has other alerts: run deploy/helm/render"
     asked = set(re.findall(r"\bchubby_\w+", " ".join(queries) + rule_file))
     assert len(queries) > 10 and asked <= set(series), asked - set(series)
     # `cell`, `instance` and `job` come from Prometheus.

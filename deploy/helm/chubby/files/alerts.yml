@@ -275,7 +275,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Clients of cell {{ $labels.cell }} lost about {{ $value | humanize }} locks within 10 minutes."
-          action: "See on a status page whose sessions expired, and find out why these clients were silent."
+          action: "Run `chubby history --recursive --abnormal /ls/local`, and find out why these clients could not renew their leases."
           runbook: docs/alerts.md#chubbylockslost
 
       - alert: ChubbyDeadlock
