@@ -32,6 +32,7 @@ struct resolver {
 	int64_t answered_ns;   /* INT64_MIN: never */
 	uint32_t timeout_step; /* with a lookup: a position in the table */
 	struct names_found found;
+	int64_t failing_since_ns; /* the first failed lookup in a row, while `found` has trouble */
 };
 
 void resolver_init(struct resolver *r, const char *address);

@@ -13,6 +13,8 @@
  * server. */
 #define FRESH_NS NS_PER_S
 #define RECALL_AFTER_NS (200 * NS_PER_MS)
+/* The name of a restarting pod is absent for less than this. */
+#define ABSENCE_NS (60 * NS_PER_S)
 
 /* The times for one lookup after the other, as long as no DNS server answers: a slow one gets its
  * time. */
@@ -32,13 +34,24 @@ void resolver_release(struct resolver *r)
 	r->lookup = NULL;
 }
 
+/* A late denial can hide a slow search domain. If the first name server is dead, however, every
+ * denial is late, and longer timeouts would only delay the peer's return. */
+static bool needs_longer_timeout(const struct resolver *r, const struct names_found *f,
+				 int64_t now_ns)
+{
+	return f->unanswered &&
+	       (!f->is_denied || f->count == 0 || now_ns - r->failing_since_ns >= ABSENCE_NS);
+}
+
 static void answer_take(struct resolver *r, int64_t now_ns)
 {
 	const struct names_found *f = r->lookup != NULL ? lookup_look(r->lookup) : NULL;
 
 	if (f == NULL)
 		return;
-	if (f->unanswered && r->timeout_step < TIMEOUT_STEP_MAX)
+	if (r->found.trouble[0] == '\0')
+		r->failing_since_ns = now_ns;
+	if (needs_longer_timeout(r, f, now_ns) && r->timeout_step < TIMEOUT_STEP_MAX)
 		r->timeout_step++;
 	r->found = *f;
 	r->answered_ns = now_ns;

@@ -299,6 +299,7 @@ static void find(const struct address *a, int timeout_s, struct names_found *f)
 	}
 	/* If it cannot open its files, the resolver may say that the name is not known. */
 	f->system_error = code == EAI_MEMORY ? ENOMEM : errno;
+	f->is_denied = code != EAI_SYSTEM && code != EAI_AGAIN;
 	if (code != EAI_SYSTEM && may_have_timed_out(began_ns, timeout_s))
 		code = EAI_AGAIN;
 	f->unanswered = code == EAI_AGAIN;

@@ -36,6 +36,7 @@ struct names_place {
 struct names_found {
 	char trouble[NAMES_TROUBLE_BYTES]; /* why no address was found now; empty: some were */
 	bool unanswered;                   /* an answer from DNS did not arrive in time */
+	bool is_denied;                    /* the resolver says that the name does not exist */
 	bool lacks_thread;                 /* the system gave none for the lookup */
 	int system_error;                  /* errno after a lookup that has failed */
 	int64_t found_ns;                  /* when the lookup ended */

@@ -105,6 +105,31 @@ def slow_search_domain():
 
 
 @case
+def dead_first_name_server():
+    """a name that was absent behind a dead name server does not slow down its later lookups"""
+    names = names_world.names()
+    names.hosts({})
+    names.silent = False
+    try:
+        with named() as c, socket.socket(type=socket.SOCK_DGRAM) as dead:
+            dead.bind(("127.0.0.54", 53))
+            names.write("resolv.conf", "nameserver 127.0.0.54\nnameserver 127.0.0.1\n"
+                                       "search a b c\noptions ndots:5\n")
+            follower = c.wait_master() % 3 + 1
+            c.kill(follower)
+            del names.dns[f"lock{follower}.test"]
+            time.sleep(25)  # The absence outlasts three lookups, each with four late denials.
+            for network in 2, 3:
+                began = time.monotonic()
+                start_at(c, follower, network)
+                c.settle()
+                cases.within(12, time.monotonic() - began, "finding the new address")
+                c.kill(follower)
+    finally:
+        names.write("resolv.conf", "nameserver 127.0.0.1\n")
+
+
+@case
 def one_of_several():
     """behind a name with several addresses the one is found at which a replica answers"""
     addresses = ("127.0.1.1", "127.0.1.2", "127.0.1.3")
