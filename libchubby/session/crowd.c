@@ -82,12 +82,15 @@ bool crowd_is_calm(const struct session *s)
 }
 
 /* The pause grows with the crowd, so each replica gets at most a thousand questions per second.
- * Otherwise the retries alone could keep a cell from starting again. */
+ * Otherwise the retries alone could keep a cell from starting again. It doubles after the lease,
+ * because every attempt also queries DNS. */
 int64_t crowd_retry_ns(const struct session *s)
 {
+	const int64_t pause_ns = time_later(s->return_within_ns, ASK_NEXT_CALMLY_NS);
+
 	if (!crowd_is_there(s) || !crowd_is_calm(s))
 		return 0;
-	return time_earlier(time_later(s->return_within_ns, ASK_NEXT_CALMLY_NS), RETRY_MOST_NS);
+	return time_earlier(s->now_ns < s->lease_end_ns ? pause_ns : 2 * pause_ns, RETRY_MOST_NS);
 }
 
 int64_t crowd_poll_ns(const struct session *s)

@@ -2,6 +2,7 @@
  * session: how one of thousands comes back to its cell. Its master told it over how much time all
  * of them are to spread their return.
  */
+#include "session/search.h"
 #include "session_fixture.h"
 
 #define WITHIN (4 * NS_PER_S)
@@ -102,6 +103,19 @@ static void retries_follow_the_size(void **state)
 		look(&c);
 	}
 	assert_in_range(asked, c.s->server_count, 3 * c.s->server_count);
+	end(&c);
+}
+
+/* Every attempt also queries DNS, so a long outage must not keep the rate of the lease. */
+static void retries_slow_down_after_the_lease(void **state)
+{
+	struct client c;
+
+	(void)state;
+	(void)lose(&c, 1, NS_PER_S);
+	assert_int_equal(crowd_retry_ns(c.s), WITHIN);
+	c.s->lease_end_ns = c.now;
+	assert_int_equal(crowd_retry_ns(c.s), 2 * WITHIN);
 	end(&c);
 }
 
@@ -351,6 +365,7 @@ int main(void)
 		cmocka_unit_test(spread),
 		cmocka_unit_test(in_time),
 		cmocka_unit_test(retries_follow_the_size),
+		cmocka_unit_test(retries_slow_down_after_the_lease),
 		cmocka_unit_test(pauses_end_within_the_lease),
 		cmocka_unit_test(one_handshake_at_a_time),
 		cmocka_unit_test(a_question_waits_for_its_handshake),
