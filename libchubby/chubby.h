@@ -68,10 +68,10 @@ extern "C" {
 #endif
 
 #define CHUBBY_VERSION_MAJOR 0
-#define CHUBBY_VERSION_MINOR 8
+#define CHUBBY_VERSION_MINOR 9
 #define CHUBBY_VERSION_PATCH 0
 
-/* The version of the library that is linked, "0.8.0". */
+/* The version of the library that is linked, "0.9.0". */
 CHUBBY_API const char *chubby_version(void);
 
 /* The numbers are those of the protocol and never change. */

@@ -4,7 +4,7 @@ name: chubby
 
 services:
   chubby:
-    image: chubby:0.8.0
+    image: chubby:0.9.0
     pull_policy: never  # Build the image first, as docs/containers.md describes.
     command: dev --data /var/lib/chubby --replicas 1 --http --zookeeper --insecure-publish
     ports:

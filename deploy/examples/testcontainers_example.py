@@ -10,7 +10,7 @@ from testcontainers.core.container import DockerContainer
 
 import chubby
 
-IMAGE = "chubby:0.8.0"
+IMAGE = "chubby:0.9.0"
 COMMAND = "dev --data /var/lib/chubby --replicas 1 --insecure-publish"
 
 

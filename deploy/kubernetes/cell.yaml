@@ -177,7 +177,7 @@ spec:
       terminationGracePeriodSeconds: 3630
       containers:
         - name: chubbyd
-          image: "chubby:0.8.0"
+          image: "chubby:0.9.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -359,7 +359,7 @@ spec:
 # A Job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
-metadata: {name: chubby-setup-f681acc3, namespace: "chubby"}
+metadata: {name: chubby-setup-db1e4c0c, namespace: "chubby"}
 spec:
   backoffLimit: 100
   template:
@@ -384,7 +384,7 @@ spec:
               - secret: {name: chubby-berlin-clients-trust, optional: true}
       containers:
         - name: chubby
-          image: "chubby:0.8.0"
+          image: "chubby:0.9.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -30,7 +30,7 @@ spec:
               - secret: {name: chubby-berlin-clients-trust, optional: true}
       containers:
         - name: chubby
-          image: "chubby:0.8.0"
+          image: "chubby:0.9.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -2,7 +2,7 @@
 #ifndef CHUBBY_BASE_VERSION_H
 #define CHUBBY_BASE_VERSION_H
 
-#define PROJECT_VERSION "0.8.0"
+#define PROJECT_VERSION "0.9.0"
 
 /*
  * The abbreviated commit hash; empty in a release, and if the commit is unknown. Only chubby and

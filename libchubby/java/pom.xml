@@ -5,7 +5,7 @@
   <!-- The group names no host. It stands in the property chubby.group alone. -->
   <groupId>${chubby.group}</groupId>
   <artifactId>chubby-parent</artifactId>
-  <version>0.8.0</version>
+  <version>0.9.0</version>
   <packaging>pom</packaging>
   <description>The clients of the chubby lock service for Java</description>
 

@@ -343,6 +343,8 @@ cell_tests = [
   ['upgrade-0.6.0',    'nightly', 1200, 'storm worker', 'upgrade replaced snapshots --release 0.6.0'],
   ['upgrade-0.7.0',    'cell',    1200, 'storm worker',
     'upgrade replaced snapshots retained_failures --release 0.7.0'],
+  ['upgrade-0.8.0',    'nightly', 1200, 'storm worker',
+    'upgrade replaced snapshots reports --release 0.8.0'],
   ['upgrade-0.2.1',    'nightly', 1200, 'events storm worker',
     'upgrade replaced numbered_nodes snapshots watches made_anew --release 0.2.1'],
   ['watch-long',       'nightly', 1800, 'watchers', 'watch'],

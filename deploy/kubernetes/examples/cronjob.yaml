@@ -30,7 +30,7 @@ spec:
           initContainers:
             # The tool is one static file, which runs in any image.
             - name: tool
-              image: chubby:0.8.0
+              image: chubby:0.9.0
               command: [cp, /usr/bin/chubby, /tool/chubby]
               securityContext: &closed
                 allowPrivilegeEscalation: false
@@ -42,7 +42,7 @@ spec:
             - name: report
               command: [/tool/chubby, lock, --once-per, 20h, /ls/berlin/ns/shop/report, --]
               # Put your image and your program here.
-              image: chubby:0.8.0
+              image: chubby:0.9.0
               args: [sh, -c, 'echo "reporting with token $CHUBBY_FENCING_TOKEN"']
               envFrom:
                 - configMapRef: {name: chubby-berlin}

@@ -52,7 +52,7 @@ spec:
         # --no-lock-delay unless its storage checks the fencing token.
         - name: reap
           restartPolicy: Always
-          image: chubby:0.8.0
+          image: chubby:0.9.0
           command: [chubby, reap, --follow, --no-lock-delay]
           envFrom:
             - configMapRef: {name: chubby-berlin}
@@ -71,7 +71,7 @@ spec:
         # preceded by an empty one, which tests whether the leader is listening.
         - name: forward
           restartPolicy: Always
-          image: chubby:0.8.0
+          image: chubby:0.9.0
           command: [sh, -ec]
           args:
             - |
@@ -105,7 +105,7 @@ spec:
         # last, so that the pod resigns as soon as the program has exited.
         - name: elect
           restartPolicy: Always
-          image: chubby:0.8.0
+          image: chubby:0.9.0
           command: [sh, -ec]
           args:
             - |
@@ -139,7 +139,7 @@ spec:
       containers:
         # Put your image and your program here. It needs no certificate and no library.
         - name: billing
-          image: chubby:0.8.0
+          image: chubby:0.9.0
           command: [sh, -ec]
           args:
             - |

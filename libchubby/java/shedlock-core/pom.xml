@@ -4,7 +4,7 @@
   <parent>
     <groupId>${chubby.group}</groupId>
     <artifactId>chubby-parent</artifactId>
-    <version>0.8.0</version>
+    <version>0.9.0</version>
   </parent>
 
   <!-- Of several versions of an artifact, Maven takes the one that is nearest to the application.

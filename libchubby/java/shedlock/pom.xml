@@ -4,7 +4,7 @@
   <parent>
     <groupId>${chubby.group}</groupId>
     <artifactId>chubby-parent</artifactId>
-    <version>0.8.0</version>
+    <version>0.9.0</version>
   </parent>
 
   <artifactId>chubby-shedlock</artifactId>
