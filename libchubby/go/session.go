@@ -378,7 +378,9 @@ func (s *session) serve(k *link, vain int) (*conn, error) {
 		}
 		s.mu.Unlock()
 		s.adjustStandby(k)
-		attached, immediate = true, false
+		// After a late answer the lease ends much earlier here than at the master, which could
+		// hold the next KeepAlive beyond that end.
+		attached, immediate = true, clock.Now()-sent-millis(alive.GetHeldMs()) > lease/2
 	}
 }
 
