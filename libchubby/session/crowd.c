@@ -24,7 +24,8 @@
 #define PAUSE_DOUBLED_MAX 4u
 #define PAUSE_MOST_WITH_CALL_NS (1 * NS_PER_S)
 /* Leaves several attempts at each replica within the grace period. It is less than the time after
- * which the transport closes an idle connection, so asking again costs no handshake. */
+ * which the transport closes an idle connection, so even with jitter most attempts need no
+ * handshake. */
 #define RETRY_MOST_NS (8 * NS_PER_S)
 /* A cell counts as slow at this number of unanswered handshakes. */
 #define SLOW_HANDSHAKES 3u

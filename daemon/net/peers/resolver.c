@@ -36,11 +36,14 @@ void resolver_release(struct resolver *r)
 
 /* A late denial can hide a slow search domain. If the first name server is dead, however, every
  * denial is late, and longer timeouts would only delay the peer's return. */
-static bool needs_longer_timeout(const struct resolver *r, const struct names_found *f,
-				 int64_t now_ns)
+static int next_timeout_s(const struct resolver *r)
 {
-	return f->unanswered &&
-	       (!f->is_denied || f->count == 0 || now_ns - r->failing_since_ns >= ABSENCE_NS);
+	const struct names_found *f = &r->found;
+
+	if (f->unanswered && f->is_denied &&
+	    (f->count == 0 || r->answered_ns - r->failing_since_ns >= ABSENCE_NS))
+		return timeout_s[TIMEOUT_STEP_MAX];
+	return timeout_s[r->timeout_step];
 }
 
 static void answer_take(struct resolver *r, int64_t now_ns)
@@ -49,9 +52,10 @@ static void answer_take(struct resolver *r, int64_t now_ns)
 
 	if (f == NULL)
 		return;
-	if (r->found.trouble[0] == '\0')
+	/* Lookups stop while the peer is connected, so an earlier failure may be long over. */
+	if (r->found.trouble[0] == '\0' || r->asked_ns - r->answered_ns >= ABSENCE_NS)
 		r->failing_since_ns = now_ns;
-	if (needs_longer_timeout(r, f, now_ns) && r->timeout_step < TIMEOUT_STEP_MAX)
+	if (f->unanswered && !f->is_denied && r->timeout_step < TIMEOUT_STEP_MAX)
 		r->timeout_step++;
 	r->found = *f;
 	r->answered_ns = now_ns;
@@ -73,7 +77,7 @@ bool resolver_find(struct net *n, struct resolver *r, int64_t now_ns, int64_t *r
 	answer_take(r, now_ns);
 	if (r->lookup == NULL && !is_fresh(r, now_ns)) {
 		r->asked_ns = now_ns;
-		r->lookup = lookup_begin(&r->address, timeout_s[r->timeout_step], lookup_done, n);
+		r->lookup = lookup_begin(&r->address, next_timeout_s(r), lookup_done, n);
 		answer_take(r, now_ns);
 	}
 	if (r->lookup == NULL)
