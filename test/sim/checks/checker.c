@@ -508,6 +508,16 @@ void sim_check_late_lease(const struct host *from, struct host *to, const struct
 	w->late_lease_ns = time_later(w->late_lease_ns, sim_clock_true(&to->clock, until_ns));
 }
 
+void sim_check_slow_restart(struct host *h)
+{
+	struct world *w = h->world;
+	const int64_t wait_ns = h->disk.durable.longest_lease_ns;
+	const int64_t end_ns = sim_clock_true(&h->clock, sim_host_now(h) + wait_ns);
+
+	if (end_ns - w->now_ns > wait_ns + wait_ns / 10)
+		w->late_lease_ns = time_later(w->late_lease_ns, end_ns);
+}
+
 /* Returns whether a master was just elected, perhaps only for the next one of several changes. */
 static bool members_are_changing(const struct world *w)
 {

@@ -88,6 +88,8 @@ bool sim_checker_counter_at(const struct checker *k, uint32_t counter, uint64_t 
 struct host *sim_serving(struct world *w);
 /* Notes the lease that `to` is about to grant, if `m` comes from a replica that no longer leads. */
 void sim_check_late_lease(const struct host *from, struct host *to, const struct paxos_message *m);
+/* Notes a restart wait that a clock prolongs by more than a tenth, far beyond the allowed drift. */
+void sim_check_slow_restart(struct host *h);
 void sim_check_settled(struct world *w);
 /* If the master's note announces a new voter, that replica must not need a snapshot. */
 void sim_check_promotion(struct host *master, const char *note);

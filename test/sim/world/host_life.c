@@ -141,6 +141,7 @@ void sim_host_start(struct host *h)
 				    (w->now_ns - sim_host_now(h)) / NS_PER_MS;
 	if (w->options->profile->rolls_all_back)
 		sim_rollback_set_clock(h);
+	sim_check_slow_restart(h);
 	sim_hash(w, h->index, h->process, h->disk.newest.n);
 	sim_trace(w,
 		  "r%u starts, life %u: promised %llu.%u, state %llu, chosen %llu, newest %llu%s",
