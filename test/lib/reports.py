@@ -7,12 +7,16 @@ one directory, and a test that leaves one there has failed. Without sanitizers n
 import atexit
 import functools
 import os
+import re
 import shutil
 import tempfile
 
 OPTIONS = ("ASAN_OPTIONS", "LSAN_OPTIONS", "TSAN_OPTIONS", "UBSAN_OPTIONS")
 SHOWN = 3           # reports
 SHOWN_LINES = 60    # of each
+# LeakSanitizer writes these if the process is killed during its leak check. They are no findings.
+INTERRUPTED = re.compile(r"==\d+==(Unable to get registers from thread \d+|Running thread \d+ was "
+                         r"not suspended\. False leaks are possible)\.\n")
 
 
 @functools.lru_cache(maxsize=None)
@@ -35,6 +39,8 @@ def take():
         with open(path, errors="replace") as f:
             lines = f.readlines()
         os.unlink(path)
+        if lines and all(map(INTERRUPTED.fullmatch, lines)):
+            continue
         cut = [] if len(lines) <= SHOWN_LINES else [f"… {len(lines)} lines\n"]
         texts.append("".join([f"-- {name}\n"] + lines[:SHOWN_LINES] + cut))
     more = [] if len(texts) <= SHOWN else [f"… {len(texts)} reports\n"]
