@@ -53,7 +53,7 @@ static void answer_take(struct resolver *r, int64_t now_ns)
 	if (f == NULL)
 		return;
 	/* Lookups stop while the peer is connected, so an earlier failure may be long over. */
-	if (r->found.trouble[0] == '\0' || r->asked_ns - r->answered_ns >= ABSENCE_NS)
+	if (r->found.trouble[0] == '\0' || now_ns - r->answered_ns >= ABSENCE_NS)
 		r->failing_since_ns = now_ns;
 	if (f->unanswered && !f->is_denied && r->timeout_step < TIMEOUT_STEP_MAX)
 		r->timeout_step++;
