@@ -363,7 +363,8 @@ class Session:
                     self.taken[event.handle_number] = event
             self.epoch = reply.epoch
             self.lease_end = sent + self.shortened((reply.held_ms + reply.left_ms) / 1000)
-            immediate = False
+            # After a late reply, the master could hold the next call beyond the end of the lease.
+            immediate = self.lease_end - now() < self.lease_s / 2
 
     # -- calls ---------------------------------------------------------------------------------
 
