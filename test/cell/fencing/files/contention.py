@@ -52,7 +52,8 @@ def disturb(env, writers, chance):
     subprocess.run([cells.CHUBBY, "revoke", "--yes", LOCK], env=env, capture_output=True,
                    check=False)
     command_s = time.monotonic() - began
-    time.sleep(chance.uniform(0, 0.2))
+    # A paused holder is rejected only if its successor reaches the file in this time.
+    time.sleep(chance.uniform(0, max(0.2, 4 * command_s)))
     for writer in paused:
         send(writer, signal.SIGCONT)
     # A job of several commands must sometimes have the time to finish, also on a slow machine.
