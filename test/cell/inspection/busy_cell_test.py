@@ -221,7 +221,7 @@ def hot_key(b):
 def deadlocks(b):
     """threads of one process are a possible deadlock; two processes are a deadlock, and an alert"""
     threads = b.python("crossed", f"{TEAM}/x", f"{TEAM}/y")
-    r = b.wait_text(["deadlocks"], "possible deadlock", f"pid {threads.pid}", "long holds")
+    r = b.wait_text(["deadlocks"], "possible deadlock", f"pid {threads.pid}", "a long hold")
     assert r.returncode == 0 and r.stdout.startswith("no deadlock\n")
     board = cells.wait_for("the page", lambda: (board := b.board())["possible"] and board)
     assert board["circle_count"] == 0 and board["possible"][0]["links"][0]["pid"] == threads.pid
