@@ -146,7 +146,11 @@ def silence(b):
     b.c.fail_over()
     b.assert_progress()
     assert_silent(b)
-    cells.wait_for("doctor to be content", lambda: b.problems() <= b.idle_problems, interval=1)
+    try:
+        cells.wait_for("doctor to be content", lambda: b.problems() <= b.idle_problems, interval=1)
+    except cases.Late:
+        print(b.c.chubby("doctor", check=False).stdout)
+        raise
     b.prometheus.wait_for_value("count(up == 1)", production.REPLICAS)
     b.prometheus.wait_for()
     fired = b.prometheus.alarms(ever=True)
