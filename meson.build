@@ -4,7 +4,7 @@ project('chubby', 'c',
   meson_version: '>=1.0',
   subproject_dir: 'deploy/subprojects',
   default_options: [
-    'c_std=c17', 'warning_level=2', 'buildtype=debugoptimized', 'b_lundef=true', 'b_pie=true',
+    'c_std=c2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_lundef=true', 'b_pie=true',
   ])
 
 cc = meson.get_compiler('c')
