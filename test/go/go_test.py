@@ -22,7 +22,7 @@ import fences  # noqa: E402
 STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2"
 CROWD = "TestCrowdFailsOverWithoutHandshakes"
 ONLY = cases.option("only", "")  # a pattern that selects among the module's tests
-NEWEST_GRPC = "google.golang.org/grpc@v1.85.0"
+NEWEST_GRPC = "google.golang.org/grpc@v1.86.0"
 
 
 def manual(language):
