@@ -72,7 +72,7 @@ def build_java(build: str) -> tuple[str, str]:
     if is_outdated(output / "jars", pom):
         java.maven(str(HERE.parent.parent), str(output), "-f", str(pom),
                    f"-Dmdep.outputFile={output}/jars", "-Dmdep.regenerateFile=true",
-                   "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath")
+                   "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath")
     theirs = (output / "jars").read_text(encoding="utf-8").strip()
     jars = ":".join([*ours, theirs, str(output)])
     if is_outdated(output / "Load.class", source, pom, Path(ours[0])):

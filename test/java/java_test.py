@@ -42,7 +42,7 @@ class Mariadb(storages.Mariadb):
     port = 0
 
     def jdbc(self):
-        return f"jdbc:mariadb://127.0.0.1:{self.port}/demo?user=root"
+        return f"jdbc:mariadb://127.0.0.1:{self.port}/demo?user=root&sslMode=disable"
 
     def commands(self):
         prepare, server = super().commands()

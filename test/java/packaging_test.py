@@ -42,7 +42,7 @@ def application():
             *HOSTS.glob("app/*.java"))
         run("jar", "-cf", OUTPUT / "app.jar", "-C", OUTPUT / "app", ".")
         java.maven(cells.TOP, str(OUTPUT), "-f", str(HOSTS), f"-Dchubby.jar={client}", "package",
-                   "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath",
+                   "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath",
                    "-Dmdep.outputFile=${project.build.directory}/classpath")
     return f"{OUTPUT}/app.jar:{client}"
 

@@ -14,12 +14,12 @@ from lib import cases, java
 from lib import cell as cells
 from lib.cases import case
 
-BOOT_3, BOOT_4 = VERSIONS = "3.2.12", "4.2.0"
+BOOT_3, BOOT_4 = VERSIONS = "3.2.12", "4.2.1"
 SHEDLOCKS = {"6.0.2": BOOT_3, "7.12.0": BOOT_4}
 JDKS = 17, 25
 FILES = f"{cells.TOP}/test/java/spring"
 PAGE = pathlib.Path(cells.TOP, "docs/spring.md").read_text(encoding="utf-8")
-DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
+DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0"
 START_S = 6 * cases.HANG_S
 
 

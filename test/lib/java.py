@@ -62,8 +62,8 @@ def built(top: str = TOP) -> str:
                 return output
         with contextlib.suppress(FileNotFoundError):
             os.remove(stamp)
-        maven(top, output, "-Prelocate-tests", "-DskipTests", "package",
-              "dependency:build-classpath", "-DexcludeTypes=pom",
+        maven(top, output, "-Prelocate-tests", "-DskipTests", "-Dmaven.compiler.failOnWarning=true",
+              "package", "dependency:build-classpath", "-DexcludeTypes=pom",
               "-Dmdep.outputFile=${project.build.directory}/classpath")
         with open(stamp, "w", encoding="utf-8") as f:
             f.write(wanted)

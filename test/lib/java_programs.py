@@ -23,7 +23,7 @@ def class_path(folder: pathlib.Path, *more: pathlib.Path) -> str:
     with java.alone():
         if not jars.exists():
             java.maven(TOP, str(room), "-f", str(pom), f"-Dmdep.outputFile={jars}",
-                       "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath")
+                       "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath")
         path = jars.read_text(encoding="utf-8").strip()
         if not classes.exists():
             subprocess.run(["javac", *(f"-J{flag}" for flag in java.FLAGS), "-proc:none",

@@ -14,7 +14,7 @@ from lib.cell import TOP, Cell
 from lib.http_gateway import HttpGateway
 
 GENERATOR, VERSION = "openapi-generator-cli", "7.10.0"
-COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy"
+COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy"
 SECRET = "0123456789abcdef"
 
 

@@ -362,7 +362,7 @@ def liquibase(s):
         with java.alone():
             java.maven(cells.TOP, room, "-f", str(HERE / "liquibase" / "pom.xml"),
                        f"-Dmdep.outputFile={room}/jars",
-                       "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath")
+                       "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath")
 
         def update(url, script, changelog=block("databaseChangeLog"), failure=None):
             pathlib.Path(room, "fence.sql").write_text(script, encoding="utf-8")
@@ -374,7 +374,7 @@ def liquibase(s):
 
         pg = s.database()
         pg_url = f"jdbc:postgresql://127.0.0.1:{s.port}/{pg.name}?user=owner"
-        maria_url = f"jdbc:mariadb://127.0.0.1:{maria.port}/demo?user=root"
+        maria_url = f"jdbc:mariadb://127.0.0.1:{maria.port}/demo?user=root&sslMode=disable"
         splitting = re.sub(" *splitStatements.*\n", "", block("databaseChangeLog"))
         update(pg_url, script_of("postgresql"), splitting, "Unterminated dollar quote")
         update(maria_url, script_of("mariadb"), failure="error in your SQL syntax")
