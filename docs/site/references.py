@@ -3,6 +3,7 @@ import html
 import inspect
 import json
 import re
+import shutil
 import sys
 import textwrap
 from collections.abc import Iterator
@@ -105,8 +106,13 @@ def python(site: Site, name: str) -> Iterator[str]:
 
 
 def go(site: Site, directory: str) -> Iterator[str]:
-    """Runs outside module mode, so that any Go release works and nothing is downloaded."""
-    text = run("go", "doc", "-all", ".", cwd=site.root / directory, GO111MODULE="off",
+    """Reads a copy without requirements, so that any Go release works and downloads nothing."""
+    copy = site.stage.parent / "go-packages" / directory.replace("/", "-")
+    copy.mkdir(parents=True)
+    (copy / "go.mod").write_text("module reference\n", encoding="utf-8")
+    for source in (site.root / directory).glob("*.go"):
+        shutil.copy(source, copy)
+    text = run("go", "doc", "-all", ".", cwd=copy, GO111MODULE="on", GOPROXY="off", GOWORK="off",
                GOTOOLCHAIN="local", GOFLAGS="", GOCACHE=str(site.stage.parent / "go-cache"))
     overview, *sections = re.split(r"(?m)^(CONSTANTS|VARIABLES|FUNCTIONS|TYPES)$", text)
     yield "For an introduction, see the [Go guide](../project/libchubby/go/index.md)."
