@@ -294,6 +294,7 @@ struct host {
 	struct sim_disk disk;
 	uint64_t peak_chosen;         /* the highest watermark that it has ever had */
 	int64_t joined_ns;            /* true time; 0: at genesis */
+	int64_t fetch_waits_until_ns; /* true time: see sim_check_fetch() */
 	int64_t started_ns;           /* start of its process */
 	int64_t resumed_ns;           /* end of its last pause */
 	bool spare;                   /* has no disk, so it cannot start */

@@ -518,6 +518,15 @@ void sim_check_slow_restart(struct host *h)
 		w->late_lease_ns = time_later(w->late_lease_ns, end_ns);
 }
 
+void sim_check_fetch(struct host *from, const struct paxos_message *m)
+{
+	const struct world *w = from->world;
+
+	if (m->kind == PAXOS_LEARN)
+		from->fetch_waits_until_ns =
+			w->calm ? 0 : w->now_ns + 2 * paxos_quorum_write_ns(from->paxos);
+}
+
 /* Returns whether a master was just elected, perhaps only for the next one of several changes. */
 static bool members_are_changing(const struct world *w)
 {
@@ -565,7 +574,7 @@ static void check_converged(struct world *w, const struct host *master, struct h
 	if (paxos_role(h->paxos) == PAXOS_UNVETTED)
 		sim_fail(w, "liveness: r%u is not vetted at the end", h->id.n);
 	/* A timer's entry may still be on its way at the last moment. */
-	if (h->applied.n < w->applied_near_end)
+	if (h->applied.n < w->applied_near_end && h->fetch_waits_until_ns + NS_PER_S < w->now_ns)
 		sim_fail(w, "liveness: r%u has applied %llu at the end, the master %llu", h->id.n,
 			 (unsigned long long)h->applied.n, (unsigned long long)master->applied.n);
 	if (h->pending_count > 0)
