@@ -523,8 +523,9 @@ void sim_check_fetch(struct host *from, const struct paxos_message *m)
 	const struct world *w = from->world;
 
 	if (m->kind == PAXOS_LEARN)
-		from->fetch_waits_until_ns =
-			w->calm ? 0 : w->now_ns + 2 * paxos_quorum_write_ns(from->paxos);
+		from->fetch_waits_until_ns = w->calm ? 0
+						     : w->now_ns + 2 * paxos_quorum_write_ns(
+									       from->paxos);
 }
 
 /* Returns whether a master was just elected, perhaps only for the next one of several changes. */
