@@ -327,8 +327,11 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 {
 	struct master_counters counters;
 	bool late = may_find_dead(w, master->cell);
+	/* Each new master delays writes for one cache lease, and with them their sessions. */
+	const bool delays_writes = late && w->now_ns - w->elected_ns <
+						   cell_meta(master->cell)->cache.lease_ns;
 
-	for (uint32_t i = 0; i < w->options->clients; i++) {
+	for (uint32_t i = 0; i < w->options->clients && !delays_writes; i++) {
 		const struct sim_app *a = &w->apps->apps[i];
 
 		if (!a->alive)
@@ -339,7 +342,8 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 	}
 	check_sessions_end(w, master->cell);
 	sim_check_watchers_end(w);
-	sim_check_cachers_end(w);
+	if (!delays_writes)
+		sim_check_cachers_end(w);
 	sim_check_lockers_end(w, master->cell, late);
 	sim_capacity_check_end(w);
 	sim_lines_check_end(w);

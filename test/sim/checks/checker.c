@@ -520,12 +520,16 @@ void sim_check_slow_restart(struct host *h)
 
 void sim_check_fetch(struct host *from, const struct paxos_message *m)
 {
+	/* The timeout during a burst, with the longest round trip that a replica assumes. */
+	const int64_t timeout_ns = 13500 * NS_PER_MS;
 	const struct world *w = from->world;
 
-	if (m->kind == PAXOS_LEARN)
-		from->fetch_waits_until_ns = w->calm ? 0
-						     : w->now_ns + 2 * paxos_quorum_write_ns(
-									       from->paxos);
+	if (m->kind != PAXOS_LEARN || w->scenario != NULL)
+		return;
+
+	const int64_t until_ns = sim_host_now(from) + timeout_ns +
+				 2 * paxos_quorum_write_ns(from->paxos);
+	from->fetch_waits_until_ns = w->calm ? 0 : sim_clock_true(&from->clock, until_ns);
 }
 
 /* Returns whether a master was just elected, perhaps only for the next one of several changes. */

@@ -90,8 +90,8 @@ struct host *sim_serving(struct world *w);
 void sim_check_late_lease(const struct host *from, struct host *to, const struct paxos_message *m);
 /* Notes a restart wait that a clock prolongs by more than a tenth, far beyond the allowed drift. */
 void sim_check_slow_restart(struct host *h);
-/* Notes a request for missing slots that a fault may lose. Its timeout includes two disk writes of
- * a quorum, so a disk that hangs at that moment delays the retry. */
+/* Notes a request for missing slots that a fault may lose. A disk that hangs at that moment, or a
+ * slow clock, can delay the retry beyond the end of the run. */
 void sim_check_fetch(struct host *from, const struct paxos_message *m);
 void sim_check_settled(struct world *w);
 /* If the master's note announces a new voter, that replica must not need a snapshot. */
