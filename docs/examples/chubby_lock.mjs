@@ -8,6 +8,7 @@ const credentials = !CHUBBY_TLS ? grpc.credentials.createInsecure() : grpc.crede
   ...["ca.crt", "tls.key", "tls.crt"].map(name => readFileSync(`${CHUBBY_TLS}/${name}`)));
 const replicas = (CHUBBY_SERVERS ?? "127.0.0.1").split(",").map(address => new v1.Chubby(
   address.replace(/^[^:]+$|]$/, "$&:7401"), credentials, {"grpc.max_reconnect_backoff_ms": 1000,
+  "grpc.ssl_target_name_override": address.match(/^[\d.]+(?=:|$)|(?<=\[).+(?=])/)?.[0].concat("."),
   "grpc.enable_http_proxy": 0, "grpc.keepalive_time_ms": 1000, "grpc.keepalive_timeout_ms": 2000}));
 const clocks = () => [performance.now(), Date.now()]; // The first stops while the machine sleeps.
 let master = 0, sessionId, held = [], leaseEnds, leaseTimer, ending;

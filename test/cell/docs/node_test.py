@@ -54,9 +54,9 @@ def closes() -> None:
 class Example:
     """The example in a process of its own."""
 
-    def __init__(self, c, file=FILE):
+    def __init__(self, c, file=FILE, **variables):
         self.process = subprocess.Popen(["node", "chubby_lock.mjs", LOCK, file], cwd=ROOM,
-                                        env=c.env, stdout=subprocess.PIPE,
+                                        env=dict(c.env, **variables), stdout=subprocess.PIPE,
                                         stderr=subprocess.STDOUT, text=True)
         self.lines = queue.Queue()
         threading.Thread(target=self.read, daemon=True).start()
@@ -108,10 +108,10 @@ def waiters(c):
 
 @case
 def short() -> None:
-    """the example has at most 45 lines of 100 columns"""
+    """the example has at most 46 lines of 100 columns"""
     with open(EXAMPLE, encoding="utf-8") as f:
         lines = f.read().splitlines()
-    assert len(lines) <= 45 and max(map(len, lines)) <= 100
+    assert len(lines) <= 46 and max(map(len, lines)) <= 100
 
 
 @case
@@ -127,6 +127,26 @@ def works() -> None:
             c.chubby("put", FILE, text)
             assert example.prints(text) == token
         assert example.ends(0) == [] and is_free(c)
+
+
+@case
+def tls() -> None:
+    """the example connects to an IP address over TLS, and verifies that address"""
+    with cells.Cell(replicas=1, tls=True, by_hand=True) as c:
+        c.chubby("put", FILE, "stop")
+        with Example(c) as example:
+            example.prints("stop")
+            assert example.ends(0) == []
+        c.stop(1)
+        shutil.rmtree(c.tls_of(1))
+        c.certificate(1, "replica", "1", "127.0.0.2")
+        c.start(1)
+        with Example(c, GRPC_TRACE="subchannel", GRPC_VERBOSITY="DEBUG") as example:
+            for line in iter(example.line, None):
+                assert "-> READY" not in line, line
+                if "127.0.0.1 is not in the cert's list" in line:
+                    return
+        raise AssertionError("the example ended without checking the certificate")
 
 
 @case
