@@ -177,8 +177,9 @@ def crowd():
         go.run("go", "test", "-count=1", "-vet=off", "-run", CROWD, ".")
     except AssertionError as failure:
         # Without processor time, leases run out, and clients replace their silent connections.
-        cases.assert_timely("DATA RACE" in str(failure) or not re.search(
-            r"lease ended|no master answers|waited in vain|\d+ handshakes", str(failure)), failure)
+        if "DATA RACE" not in str(failure) and re.search(
+                r"lease ended|no master answers|waited in vain|\d+ handshakes", str(failure)):
+            raise cases.Late(str(failure)) from failure
         raise
 
 
