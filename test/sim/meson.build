@@ -129,6 +129,9 @@ test('sim-two-replacements', sim_exe, suite: 'sim', timeout: 120,
 # Heartbeats of a master that is gone arrive for seconds after the faults have stopped.
 test('sim-late-heartbeats', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '84000880', '--profile', 'lossy'])
+# Such messages delay the election until shortly before the end, in a cell whose members change.
+test('sim-late-election', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '964565832', '--profile', 'lossy'])
 # CreateSession is answered after its lease, and then the time for connecting runs out.
 test('sim-late-session', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '1312', '--profile', 'claims-chaos', '--until', '300s', '--replicas', '3',

@@ -553,6 +553,7 @@ void sim_check_settled(struct world *w)
 {
 	/* No election can be expected while a late message binds a replica to a former master. */
 	int64_t again_ns = w->late_lease_ns + sim_stretched(w, NS_PER_S);
+	const int64_t extended_ns = w->now_ns + sim_stretched(w, MASTER_WITHIN_NS);
 
 	/* A master is elected again after a change of members, and above the promise of a replica
 	 * that refuses it, which takes some milliseconds. A busy one may hear a moment late that
@@ -560,8 +561,8 @@ void sim_check_settled(struct world *w)
 	if (sim_serving(w) != NULL || w->now_ns - w->served_ns <= sim_stretched(w, NS_PER_S))
 		return;
 	w->is_master_late = true;
-	if (awaits_state(w) || members_are_changing(w))
-		again_ns = w->now_ns + sim_stretched(w, MASTER_WITHIN_NS);
+	if ((awaits_state(w) || members_are_changing(w)) && extended_ns < w->options->until_ns)
+		again_ns = extended_ns;
 	if (again_ns > w->now_ns && again_ns < w->options->until_ns)
 		sim_push(w, &(struct sim_event){.at_ns = again_ns, .kind = EVENT_SETTLED});
 	else
