@@ -13,6 +13,10 @@ unit_dep = declare_dependency(
   include_directories: include_directories('unit'),
   link_args: '-Wl,--wrap=_cmocka_run_group_tests', dependencies: cmocka_dep)
 
+# Tests select a library with a planted bug, or that of another release, through LD_LIBRARY_PATH.
+# Some linkers default to DT_RPATH, which would override that variable.
+chubby_dep = declare_dependency(dependencies: chubby_dep, link_args: '-Wl,--enable-new-dtags')
+
 # Programs with sanitizers are several times as slow, so their tests take fewer seeds.
 sanitized = get_option('b_sanitize') != 'none'
 
