@@ -60,8 +60,9 @@ def command(paths, *words, program="java"):
 
 
 def compile_in(directory, paths, *sources):
-    run(["javac", *(f"-J{flag}" for flag in java.FLAGS), "-proc:none", "-cp", ":".join(paths),
-         "-d", ".", *sources], cwd=directory)
+    # The oldest Spring Boot cannot read the class files of the newest JDK.
+    run(["javac", *(f"-J{flag}" for flag in java.FLAGS), "-proc:none", f"--release={JDKS[0]}",
+         "-cp", ":".join(paths), "-d", ".", *sources], cwd=directory)
 
 
 @case
