@@ -125,8 +125,14 @@ class NamedScene(Scene):
         """Makes the cell large for a minute."""
         request = raw.pb.CreateSessionRequest(lease_ms=60000)
         master = raw.Raw(self.direct(), tls=self.cell.env["CHUBBY_TLS"])
+
+        def is_created() -> bool:
+            """A new master runs for election again if a rival has promised a higher ballot."""
+            outcome = master.call("CreateSession", request)
+            assert outcome.status == raw.Code.OK or outcome.code == "NOT_MASTER", str(outcome)
+            return bool(outcome.status == raw.Code.OK)
         with contextlib.closing(master), ThreadPoolExecutor(16) as pool:
-            list(pool.map(lambda _: master.good("CreateSession", request), range(count)))
+            list(pool.map(lambda _: cells.wait_for("a session", is_created), range(count)))
 
     # -- faults ------------------------------------------------------------------------------
 
