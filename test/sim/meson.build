@@ -132,6 +132,10 @@ test('sim-late-heartbeats', sim_exe, suite: 'sim', timeout: 120,
 # Such messages delay the election until shortly before the end, in a cell whose members change.
 test('sim-late-election', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '964565832', '--profile', 'lossy'])
+# One follower loses large messages while the other catches up on a slow disk.
+test('sim-no-prompt-quorum', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '687420153', '--profile', 'gray', '--until', '300s', '--replicas', '3',
+    '--clients', '2'])
 # CreateSession is answered after its lease, and then the time for connecting runs out.
 test('sim-late-session', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '1312', '--profile', 'claims-chaos', '--until', '300s', '--replicas', '3',

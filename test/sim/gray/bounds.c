@@ -136,6 +136,21 @@ static bool is_worse_than_others(const struct world *w, uint32_t index)
 	return own.loss_ppm > 0 || own.delay_ns > 0 || faster > w->host_count / 2;
 }
 
+/* Returns whether hosts lose large messages, and a quorum without them needs one that is still
+ * catching up. The master cannot tell the resulting stall from a fault of its own links. */
+static bool has_no_prompt_quorum(const struct world *w)
+{
+	uint32_t lossy = 0, prompt = 0;
+
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		if (w->gray->hosts[i].loss_ppm > 0)
+			lossy++;
+		else if ((w->gray->behind & 1u << i) == 0)
+			prompt++;
+	}
+	return is_aftermath(w) && lossy > 0 && prompt <= w->host_count / 2;
+}
+
 void sim_gray_deposed(struct host *h)
 {
 	struct world *w = h->world;
@@ -152,7 +167,8 @@ void sim_gray_deposed(struct host *h)
 			       w->now_ns - w->elected_ns < RIVAL_NS;
 	const uint32_t bit = 1u << (had_rival ? MEMBERS_MAX + h->index : h->index);
 
-	if ((is_worse_than_others(w, h->index) || had_rival) && (g->stepped_down & bit) == 0) {
+	if ((is_worse_than_others(w, h->index) || has_no_prompt_quorum(w) || had_rival) &&
+	    (g->stepped_down & bit) == 0) {
 		g->stepped_down |= bit;
 		outage_extend(w);
 	} else if (w->now_ns > g->outage_until_ns) {
