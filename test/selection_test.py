@@ -85,6 +85,7 @@ def inputs_of_tests():
                     homes[module] & {inputs.folder_of(path), *inputs.SHARED}), (path, module)
     folders = {name: inputs.own_folders(test) for name, test in inputs.defined.tests(BUILD).items()}
     assert folders["fence_nfs"] == {"test/cell/fencing"}
+    assert "test/conformance/reconnection" in folders["conformance-reconnection"]
     assert folders["upgrade-0.4.0"] >= {"test/cell/replication", "test/cell/locks"}
     assert folders["spec-log-new-seeds"] == {"test/spec", "test/sim"}
     assert "test/java" in folders["conformance-java-planted"] - folders["conformance-go-planted"]

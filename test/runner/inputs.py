@@ -38,9 +38,10 @@ def is_older(commit: str, other: str) -> bool:
 
 
 def folder_of(path: str) -> str:
-    """A folder includes its subfolders, except for test/cell."""
+    """A folder includes its subfolders, except for those of test/cell and the reconnection test."""
     parts = Path(path).parts[:-1]
-    return "/".join(parts[:3 if parts[1:2] == ("cell",) else 2])
+    is_nested = parts[1:2] == ("cell",) or parts[1:3] == ("conformance", "reconnection")
+    return "/".join(parts[:3 if is_nested else 2])
 
 
 def is_document(path: str) -> bool:
