@@ -122,11 +122,12 @@ def measure(client, size, this_round, rows, libraries, room, waves, network):
         count = this_round.load or min(HOLDERS, most)
         if size == "large":
             s.fill()
-        s.start_holders(count, client == "java",
-                        ETCD_RENEWAL_S if client == "etcd" else stage.RENEWAL_S)
+        with waves.start(is_alone=client == "java"):
+            s.start_holders(count, client == "java",
+                            ETCD_RENEWAL_S if client == "etcd" else stage.RENEWAL_S)
         if size == "large":
             s.wait_for_standbys()
-        waves.play(this_round.is_heavy)
+        waves.play()
         figures = s.play(this_round.event, this_round.seconds,
                          APART_S if this_round.event is table.nothing else 0)
         print(f"the router was up to {s.router.late_s:.2f} s late")
@@ -157,7 +158,8 @@ def play(client, size, this_round, rows, room):
     firewall = Firewall()
     if table.IS_OLDER_KERNEL:
         production.imitate_older_kernel()
-    with contextlib.closing(stage.Waves(room)) as waves, contextlib.closing(Router()) as router:
+    with (contextlib.closing(stage.Waves(room, this_round.is_heavy)) as waves,
+          contextlib.closing(Router()) as router):
         for together in [[name] for name in libraries] if this_round.load else [libraries]:
             figures |= measure(client, size, this_round, rows, together, room, waves,
                                (firewall, router))

@@ -1,5 +1,6 @@
 """The cell and the client machines to which the faults of table.py happen."""
 import concurrent.futures
+import contextlib
 import fcntl
 import os
 import random
@@ -38,29 +39,37 @@ listen master
 
 class Waves:
     """Cases that run side by side either all prepare or all play. The start of a cell and its
-    holders would otherwise take the CPU time that another case's leases depend on."""
+    holders would otherwise take the CPU time that another case's leases depend on. A heavy case
+    runs alone."""
 
-    def __init__(self, directory):
-        self.preparing, self.playing, self.heavy = (
+    def __init__(self, directory, is_heavy):
+        self.running, self.preparing, self.starting, self.playing = (
             os.open(f"{directory}/{name}", os.O_CREAT | os.O_RDWR)
-            for name in ("preparing", "playing", "heavy"))
+            for name in ("running", "preparing", "starting", "playing"))
+        fcntl.flock(self.running, fcntl.LOCK_EX if is_heavy else fcntl.LOCK_SH)
 
     def close(self):
-        os.close(self.preparing)
-        os.close(self.playing)
-        os.close(self.heavy)
+        for lock in self.running, self.preparing, self.starting, self.playing:
+            os.close(lock)
 
     def prepare(self):
         fcntl.flock(self.playing, fcntl.LOCK_EX)
         fcntl.flock(self.preparing, fcntl.LOCK_SH)
         fcntl.flock(self.playing, fcntl.LOCK_UN)
 
-    def play(self, is_heavy):
+    @contextlib.contextmanager
+    def start(self, is_alone):
+        """A dozen starting JVMs occupy all CPUs for longer than a Go holder tries to connect."""
+        fcntl.flock(self.starting, fcntl.LOCK_EX if is_alone else fcntl.LOCK_SH)
+        try:
+            yield
+        finally:
+            fcntl.flock(self.starting, fcntl.LOCK_UN)
+
+    def play(self):
         fcntl.flock(self.playing, fcntl.LOCK_SH)
         fcntl.flock(self.preparing, fcntl.LOCK_EX)
         fcntl.flock(self.preparing, fcntl.LOCK_UN)
-        if is_heavy:
-            fcntl.flock(self.heavy, fcntl.LOCK_EX)
 
 
 class Group:

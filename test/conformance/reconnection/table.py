@@ -57,7 +57,7 @@ class Round(NamedTuple):
     seconds: float = LEASE_S + 2
     # Unless it is 0, so many holders load the cell, and each library gets a cell of its own.
     load: int = 0
-    is_heavy: bool = False  # Two such rounds at once would overload the machine.
+    is_heavy: bool = False  # Together with another round, it would overload the machine.
 
 
 # ---- faults of a machine ----
@@ -195,7 +195,7 @@ TABLE = [
         *balanced(cost=Cost(20, 20), all_are_promised=True, **NEAR, in_ci="small"),
     ]),
     Round("paused_cell", [*direct(Cost(3 * REPLICAS, REPLICAS), in_ci="large"), *balanced()],
-          pause_cell(KEPT_S - ELECTION_S)),
+          pause_cell(KEPT_S - ELECTION_S), is_heavy=MARGIN_S <= 0),
     Round("dropped_all", direct(Cost(3 * REPLICAS, REPLICAS + 2)),
           lambda s: s.firewall.apply_for(KEPT_S - ELECTION_S, "-j DROP")),
     Round("restarted_cell", [*direct(RECONNECTS), *balanced()], restart_cell, is_heavy=True),
