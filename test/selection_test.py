@@ -83,6 +83,8 @@ def inputs_of_tests():
         for module in map(bytes.decode, re.findall(rb"(?m)^\s*(?:from|import) (\w+)", text)):
             assert (module in {*sys.stdlib_module_names, "runner"} or not homes[module] or
                     homes[module] & {inputs.folder_of(path), *inputs.SHARED}), (path, module)
+        # That check misses a private folder inside a shared one.
+        assert not re.search(rb"(?m)^\s*(?:from|import|sys\.path)\b.*reconnection", text), path
     folders = {name: inputs.own_folders(test) for name, test in inputs.defined.tests(BUILD).items()}
     assert folders["fence_nfs"] == {"test/cell/fencing"}
     assert "test/conformance/reconnection" in folders["conformance-reconnection"]
