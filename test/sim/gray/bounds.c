@@ -136,8 +136,8 @@ static bool is_worse_than_others(const struct world *w, uint32_t index)
 	return own.loss_ppm > 0 || own.delay_ns > 0 || faster > w->host_count / 2;
 }
 
-/* Returns whether hosts lose large messages, and a quorum without them needs one that is still
- * catching up. The master cannot tell the resulting stall from a fault of its own links. */
+/* Returns whether hosts lose large messages, and a quorum without them needs one that was slow to
+ * catch up. The master cannot tell the resulting stall from a fault of its own links. */
 static bool has_no_prompt_quorum(const struct world *w)
 {
 	uint32_t lossy = 0, prompt = 0;
@@ -214,6 +214,10 @@ void gray_check(struct world *w)
 
 	if (g->neighbour.unanswered > 0)
 		g->neighbour.busy_ns = w->now_ns;
+	for (uint32_t i = 0; w->now_ns - g->episode_ns > NS_PER_S && i < w->host_count; i++) {
+		if (w->hosts[i].revision.n < g->episode_revision)
+			g->behind |= 1u << i;
+	}
 	traffic_check(w, &worst);
 	gray_bystander_check(w);
 	if (master == NULL || g->hosts[master->index].delay_ns == 0 || worst.sync_ns > 0 ||

@@ -61,10 +61,7 @@ static void episode_end(struct world *w)
 	memcpy(g->before, g->hosts, sizeof(g->before));
 	memset(g->hosts, 0, sizeof(g->hosts));
 	g->behind = 0;
-	for (uint32_t i = 0; i < w->host_count; i++) {
-		if (w->hosts[i].revision.n < g->neighbour.revision)
-			g->behind |= 1u << i;
-	}
+	g->episode_revision = g->neighbour.revision;
 	g->episode_ns = w->now_ns;
 	g->stepped_down = 0;
 }

@@ -68,7 +68,8 @@ struct sim_gray {
 	int64_t episode_ns, next_episode_ns, next_kill_ns;
 
 	struct gray_host before[MEMBERS_MAX]; /* the previous episode, whose effects last a while */
-	uint32_t behind; /* bits of the hosts that were catching up when this episode began */
+	uint64_t episode_revision; /* of the neighbour's last write before this episode */
+	uint32_t behind; /* bits of the hosts that lacked it a second after the episode began */
 	int64_t disrupted_ns, outage_until_ns;
 	int64_t well_placed_ns; /* when the master last had no reason to hand over */
 	/* Bits of the hosts that have stepped down since the last injected disruption: because of a
