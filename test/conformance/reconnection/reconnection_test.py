@@ -44,7 +44,8 @@ HOLDERS = option("holders", 6, release=12)
 OURS = "this"
 ETCD_RENEWAL_S = 4
 APART_S = 0.7
-JAVA_HOLDERS_MAX = 48  # A handshake costs a new JVM ten times the CPU time of the others.
+# The guarantee covers a few dozen holders. In a new JVM, a handshake costs ten times the CPU time.
+CASE_HOLDERS_MAX = {"c": 48, "go": 48, "java": 32, "etcd": 100}
 
 assert ROWS <= {name for r in table.TABLE for row in r.rows
                 for name in (r.name, f"{r.name}/{row.name}")}, "no such row"
@@ -94,7 +95,8 @@ def prepared():
                 yield room
             finally:
                 results.seek(0)
-                print_table(sorted(map(json.loads, results), key=lambda r: r["order"]))
+                last = {(*r["order"], r["library"]): r for r in map(json.loads, results)}
+                print_table(sorted(last.values(), key=lambda r: r["order"]))
 
 
 @contextlib.contextmanager
@@ -118,8 +120,7 @@ def measure(client, size, this_round, rows, libraries, room, waves, network):
         s = stage.Stage(c, *network)
         s.groups = [stage.Group(s, row, library, commands(client)[library])
                     for row in rows for library in libraries]
-        most = (JAVA_HOLDERS_MAX if client == "java" else stage.SMALL_MAX) // len(s.groups)
-        count = this_round.load or min(HOLDERS, most)
+        count = this_round.load or min(HOLDERS, CASE_HOLDERS_MAX[client] // len(s.groups))
         if size == "large":
             s.fill()
         with waves.start(is_alone=client == "java"):
@@ -153,26 +154,41 @@ def faults_of(row, size, ours, theirs):
                f"{theirs['handshakes']:.1f} with {BESIDE}")
 
 
-def play(client, size, this_round, rows, room):
+def attempt(client, size, this_round, rows, room, network, is_alone):
     libraries, figures, faults = list(commands(client)), {}, []
-    firewall = Firewall()
-    if table.IS_OLDER_KERNEL:
-        production.imitate_older_kernel()
-    with (contextlib.closing(stage.Waves(room, this_round.is_heavy)) as waves,
-          contextlib.closing(Router()) as router):
+    with contextlib.closing(stage.Waves(room, is_alone)) as waves:
         for together in [[name] for name in libraries] if this_round.load else [libraries]:
-            figures |= measure(client, size, this_round, rows, together, room, waves,
-                               (firewall, router))
+            figures |= measure(client, size, this_round, rows, together, room, waves, network)
     for row in rows:
         order = [table.TABLE.index(this_round), this_round.rows.index(row), CLIENTS.index(client),
                  SIZES.index(size)]
         with open(f"{room}/results", "a", encoding="utf-8") as results:
             results.writelines(json.dumps({
                 "row": f"{this_round.name}/{row.name}", "client": client, "size": size,
-                "order": order, **figures[row.name, name]}) + "\n" for name in libraries)
+                "order": order, "library": name, **figures[row.name, name]}) + "\n"
+                for name in libraries)
         faults += [f"{row.name}: {fault}" for fault in faults_of(
             row, size, figures[row.name, OURS], figures.get((row.name, BESIDE)))]
     cases.assert_timely(not faults or client == "etcd", "; ".join(faults))
+
+
+def play(client, size, this_round, rows, room):
+    """A case that fails by time is repeated once, alone, as test/run would repeat the whole test.
+    The second failure is final."""
+    firewall = Firewall()
+    if table.IS_OLDER_KERNEL:
+        production.imitate_older_kernel()
+    with contextlib.closing(Router()) as router:
+        run = functools.partial(attempt, client, size, this_round, rows, room, (firewall, router))
+        try:
+            run(is_alone=this_round.is_heavy)
+            return
+        except cases.Late as late:
+            print(f"repeated alone, after: {late}")
+        try:
+            run(is_alone=True)
+        except cases.Late as late:
+            raise AssertionError(f"also when it ran alone: {late}") from late
 
 
 def is_chosen(case_name, this_round, row):

@@ -15,7 +15,6 @@ from lib import cases
 from lib.cell import BUILD, wait_for
 
 CROWD = 600  # further sessions of a large cell
-SMALL_MAX = 100  # With more sessions, the master asks for standby connections.
 RENEWAL_S = 2
 BALANCER = """
 defaults
@@ -39,14 +38,13 @@ listen master
 
 class Waves:
     """Cases that run side by side either all prepare or all play. The start of a cell and its
-    holders would otherwise take the CPU time that another case's leases depend on. A heavy case
-    runs alone."""
+    holders would otherwise take the CPU time that another case's leases depend on."""
 
-    def __init__(self, directory, is_heavy):
+    def __init__(self, directory, is_alone):
         self.running, self.preparing, self.starting, self.playing = (
             os.open(f"{directory}/{name}", os.O_CREAT | os.O_RDWR)
             for name in ("running", "preparing", "starting", "playing"))
-        fcntl.flock(self.running, fcntl.LOCK_EX if is_heavy else fcntl.LOCK_SH)
+        fcntl.flock(self.running, fcntl.LOCK_EX if is_alone else fcntl.LOCK_SH)
 
     def close(self):
         for lock in self.running, self.preparing, self.starting, self.playing:
@@ -59,7 +57,7 @@ class Waves:
 
     @contextlib.contextmanager
     def start(self, is_alone):
-        """A dozen starting JVMs occupy all CPUs for longer than a Go holder tries to connect."""
+        """A dozen starting JVMs occupy all CPUs, so no other holders start beside them."""
         fcntl.flock(self.starting, fcntl.LOCK_EX if is_alone else fcntl.LOCK_SH)
         try:
             yield
@@ -70,6 +68,25 @@ class Waves:
         fcntl.flock(self.playing, fcntl.LOCK_SH)
         fcntl.flock(self.preparing, fcntl.LOCK_EX)
         fcntl.flock(self.preparing, fcntl.LOCK_UN)
+
+
+class PatientFleet(Fleet):
+    """Restarts a holder that finds no master when it starts. The Go holder gives up after ten
+    seconds, in which a round-robin balancer may never have routed it to the master."""
+
+    def have_started(self):
+        failures = [line for line in self.text().splitlines() if line.startswith("failed")]
+        if (len(self.processes) < self.count or
+                not all("no master answers" in line for line in failures)):
+            return super().have_started()
+        for i, process in enumerate(self.processes):
+            if failures and process.poll() == 1:
+                print(f"{self.name}: a holder is restarted, after: {failures[-1]}")
+                with open(self.service.path(self.name), "ab") as out:
+                    self.processes[i] = subprocess.Popen(process.args, env=self.service.env,
+                                                         stdin=subprocess.DEVNULL, stdout=out,
+                                                         stderr=out)
+        return self.seen()["held"] >= self.count
 
 
 class Group:
@@ -83,8 +100,8 @@ class Group:
         if row.balancer:
             self.machine.only_port = stage.balancer_port(row.balancer)
             settings.append(f"CHUBBY_SERVERS=127.0.0.1:{self.machine.only_port}")
-        self.fleet = Fleet(stage.cell, [*self.machine.inside, "env", *settings, *command],
-                           f"{row.name}-{library}")
+        self.fleet = PatientFleet(stage.cell, [*self.machine.inside, "env", *settings, *command],
+                                  f"{row.name}-{library}")
 
     def start(self, count, in_one_process, renewal_s):
         """The holders renew at different moments, so a fault meets each in another phase."""
