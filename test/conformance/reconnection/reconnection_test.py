@@ -45,7 +45,7 @@ OURS = "this"
 ETCD_RENEWAL_S = 4
 APART_S = 0.7
 # The guarantee covers a few dozen holders. In a new JVM, a handshake costs ten times the CPU time.
-CASE_HOLDERS_MAX = {"c": 48, "go": 48, "java": 32, "etcd": 100}
+CASE_HOLDERS_MAX = {"c": 48, "go": 48, "java": 32 if table.MARGIN_S > 0 else 16, "etcd": 100}
 
 assert ROWS <= {name for r in table.TABLE for row in r.rows
                 for name in (r.name, f"{r.name}/{row.name}")}, "no such row"
@@ -120,7 +120,7 @@ def measure(client, size, this_round, rows, libraries, room, waves, network):
         s = stage.Stage(c, *network)
         s.groups = [stage.Group(s, row, library, commands(client)[library])
                     for row in rows for library in libraries]
-        count = this_round.load or min(HOLDERS, CASE_HOLDERS_MAX[client] // len(s.groups))
+        count = this_round.load or min(HOLDERS, max(2, CASE_HOLDERS_MAX[client] // len(s.groups)))
         if size == "large":
             s.fill()
         with waves.start(is_alone=client == "java"):

@@ -182,7 +182,7 @@ TABLE = [
     ]),
     Round("killed_master", [*direct(Cost(REPLICAS, 0.25)), *balanced()],
           lambda s: s.cell.kill(s.master)),
-    Round("frozen_master", event=lambda s: s.cell.pause(s.master), rows=[
+    Round("frozen_master", event=lambda s: s.cell.pause(s.master), is_heavy=MARGIN_S <= 0, rows=[
         *direct(Cost(2 * REPLICAS, 1), in_ci="large"), *balanced(),
         Row("forgotten", doomed(Fate.FORGOTTEN), is_promised=False),
     ]),
@@ -197,7 +197,7 @@ TABLE = [
     Round("paused_cell", [*direct(Cost(3 * REPLICAS, REPLICAS), in_ci="large"), *balanced()],
           pause_cell(KEPT_S - ELECTION_S), is_heavy=MARGIN_S <= 0),
     Round("dropped_all", direct(Cost(3 * REPLICAS, REPLICAS + 2)),
-          lambda s: s.firewall.apply_for(KEPT_S - ELECTION_S, "-j DROP")),
+          lambda s: s.firewall.apply_for(KEPT_S - ELECTION_S, "-j DROP"), is_heavy=True),
     Round("restarted_cell", [*direct(RECONNECTS), *balanced()], restart_cell, is_heavy=True),
     Round("stall", seconds=6, event=pause_cell(0.8, forget_soon),
           rows=[Row("forgotten_short_lease", is_promised=False, lease_s=3, **NEAR)]),
