@@ -3,12 +3,12 @@ package chubby
 import (
 	"context"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/peer"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/clock"
@@ -153,6 +153,15 @@ func TestCrowdKeepsHandshake(t *testing.T) {
 	}
 }
 
+// awaitEnd allows for gRPC, which may complete a call before it publishes the channel's new state.
+func awaitEnd(ctx context.Context, t *testing.T, c *conn) {
+	for state := c.channel.GetState(); !c.hasEnded(); state = c.channel.GetState() {
+		if !c.channel.WaitForStateChange(ctx, state) {
+			t.Fatal("the connection has not ended")
+		}
+	}
+}
+
 // All clients would reconnect to a restarted replica at the same time.
 func TestConnDoesNotReconnect(t *testing.T) {
 	t.Parallel()
@@ -162,16 +171,17 @@ func TestConnDoesNotReconnect(t *testing.T) {
 	old.server.Stop()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	c.channel.WaitForStateChange(ctx, connectivity.Ready)
+	awaitEnd(ctx, t, c)
 	restarted, err := net.Listen("tcp", old.address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer restarted.Close()
-	if _, err = c.findMaster(ctx, new(pb.FindMasterRequest), 5*time.Second); err == nil ||
-		!c.hasEnded() {
+	_, err = c.findMaster(ctx, new(pb.FindMasterRequest), 5*time.Second)
+	if err == nil || !strings.Contains(err.Error(), errConnEnded.Error()) {
 		t.Fatalf("gRPC has reconnected: %v", err)
 	}
+	awaitEnd(ctx, t, c)
 	if next, _ := s.standby.get(ctx, old.address, ""); next == c {
 		t.Fatal("the pool has kept the connection")
 	}
