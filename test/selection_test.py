@@ -90,6 +90,10 @@ def inputs_of_tests():
     assert "test/conformance/reconnection" in folders["conformance-reconnection"]
     assert folders["upgrade-0.4.0"] >= {"test/cell/replication", "test/cell/locks"}
     assert folders["spec-log-new-seeds"] == {"test/spec", "test/sim"}
+    assert inputs.folder_of("libchubby/go/standby_test.go") in folders["go"]
+    assert not inputs.is_product("libchubby/go/standby_test.go")
+    assert inputs.is_product("libchubby/go/standby.go")
+    assert inputs.is_product("libchubby/go/chubbytest/chubbytest.go")
     assert "test/java" in folders["conformance-java-planted"] - folders["conformance-go-planted"]
     assert {"test/cell/storage", "test/unit"} <= folders["conformance-server-planted"]
     own = {name for name, suites in defined("build") if "nightly" in suites}

@@ -39,6 +39,9 @@ def is_older(commit: str, other: str) -> bool:
 
 def folder_of(path: str) -> str:
     """A folder includes its subfolders, except for those of test/cell and the reconnection test."""
+    # Go requires a package's tests to be beside its source, but never compiles them into a program.
+    if path.startswith("libchubby/go/") and path.endswith("_test.go"):
+        return "test/go"
     parts = Path(path).parts[:-1]
     is_nested = parts[1:2] == ("cell",) or parts[1:3] == ("conformance", "reconnection")
     return "/".join(parts[:3 if is_nested else 2])
@@ -50,7 +53,7 @@ def is_document(path: str) -> bool:
 
 def is_product(path: str) -> bool:
     return bool(BUILT_IN & {path, folder_of(path)}) or not (
-        path.startswith("test/") or is_document(path))
+        path.startswith("test/") or folder_of(path) == "test/go" or is_document(path))
 
 
 @functools.cache
