@@ -121,18 +121,23 @@ void sim_copies_read_on(struct world *w, struct sim_app *a, struct cacher_thread
 
 /* ---- answers -------------------------------------------------------------------------------- */
 
+static void keep(struct world *w, struct sim_app *a, uint32_t target, enum cached_aspect aspect,
+		 struct sim_copy copy)
+{
+	if (!copy.present)
+		return;
+	sim_trace(w, "a%u keeps aspect %d of %s", a->index, (int)aspect, sim_cached[target].path);
+	a->cacher->copies[target][aspect] = copy;
+	sim_check_copies(w, a);
+}
+
 static void take(struct world *w, struct sim_app *a, const struct cacher_thread *t,
 		 enum cached_aspect aspect, struct sim_copy copy)
 {
 	const struct cacher_read read = {.target = t->read.target, .aspect = aspect};
 
 	sim_check_value(w, a, &read, copy.value, t->floor);
-	if (!copy.present)
-		return;
-	sim_trace(w, "a%u keeps aspect %d of %s", a->index, (int)aspect,
-		  sim_cached[read.target].path);
-	a->cacher->copies[read.target][aspect] = copy;
-	sim_check_copies(w, a);
+	keep(w, a, read.target, aspect, copy);
 }
 
 static void page_answered(struct world *w, struct sim_app *a, struct cacher_thread *t,
@@ -146,10 +151,14 @@ static void page_answered(struct world *w, struct sim_app *a, struct cacher_thre
 	t->may_keep = t->may_keep && r->cachable && t->drops == a->cacher->drops;
 	t->pages++;
 	if (!r->read_dir.more) {
-		/* Pages that may not be kept need not be of one moment. */
-		if (t->may_keep || t->pages == 1)
-			take(w, a, t, ASPECT_NAMES,
-			     (struct sim_copy){t->may_keep, t->names, t->instance});
+		const struct sim_copy copy = {t->may_keep, t->names, t->instance};
+
+		/* Several pages need not be of one moment. Their copy must be current whenever a
+		 * lease allows reading it, which sim_check_copies() checks (rule 3). */
+		if (t->pages == 1)
+			take(w, a, t, ASPECT_NAMES, copy);
+		else
+			keep(w, a, t->read.target, ASPECT_NAMES, copy);
 	} else if (t->pages < PAGES_MAX) {
 		e += r->read_dir.count - 1;
 		snprintf(t->paths[0], APP_PATH_BYTES, "%.*s", (int)e->name.size, e->name.data);
