@@ -290,6 +290,7 @@ struct sim_apps {
 	 * run. This is when the last such lock-delay of the lock ended; TIME_NEVER while it
 	 * runs. */
 	int64_t long_delay_ns[APP_LOCKS];
+	int64_t barred_ns[APP_LOCKS]; /* when the last lock-delay of any length began */
 	uint64_t head_at_calm; /* up to this revision, a session has an app that lives, or ends */
 	uint64_t epoch_at_calm;
 	uint64_t answered, granted, expired, lives;

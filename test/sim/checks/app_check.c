@@ -301,6 +301,14 @@ static bool was_barred_late(const struct world *w, uint32_t lock)
 	return w->apps->long_delay_ns[lock] > w->options->until_ns - CELL_LOCK_DELAY_DEFAULT_NS;
 }
 
+/* Returns whether the lock is in a lock-delay that cannot be over yet, or has just run out. */
+static bool is_barred(const struct world *w, uint32_t lock, const struct node *n)
+{
+	return n != NULL && n->lock != NULL && n->lock->delay_ns > 0 &&
+	       w->now_ns - time_later(w->apps->barred_ns[lock], w->elected_ns) <
+		       n->lock->delay_ns + sim_stretched(w, NS_PER_S);
+}
+
 static void still_waits(struct world *w, const struct sim_app *a, const struct app_op *op,
 			const struct cell *c)
 {
@@ -314,6 +322,9 @@ static void still_waits(struct world *w, const struct sim_app *a, const struct a
 	if (has_visitors(w) && w->now_ns - op->asked_ns < AMONG_THOUSANDS_NS)
 		return;
 	if (h != NULL && !is_of_an_app(w, h->session) && may_find_dead(w, c))
+		return;
+	/* The lock-delay of such a dead holder follows the end of its session. */
+	if (sim_node_letter(op->node) == 'l' && is_barred(w, op->node, n) && may_find_dead(w, c))
 		return;
 	sim_fail(w,
 		 "liveness: a%u still waits for an answer to verb %d on %c%u, held by handle %llu "

@@ -284,6 +284,7 @@ static void effect_known(struct world *w, const struct effect *f, struct lin_op 
 		}
 		break;
 	case EFFECT_LOCK_DELAY_BEGAN:
+		w->apps->barred_ns[t->object] = w->now_ns;
 		if (f->delay_ns >= CELL_LOCK_DELAY_DEFAULT_NS)
 			w->apps->long_delay_ns[t->object] = TIME_NEVER;
 		t->verb = LIN_BAR;
