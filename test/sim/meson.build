@@ -115,8 +115,8 @@ test('sim-capacity', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..6', '--
 if not sanitized
   test('sim-new-seeds', find_program('soak'), args: sim_exe, suite: ['sim', 'slow', 'nightly'],
     timeout: 3000, priority: 1)
-  test('sim-new-seeds-long', find_program('soak'), args: [sim_exe, '--rounds', '6'],
-    suite: ['sim', release_soak], timeout: 14400)
+  test('sim-new-seeds-long', find_program('soak'),
+    args: [sim_exe, '--rounds', '6', '--jobs', '2'], suite: ['sim', release_soak], timeout: 14400)
 endif
 
 # Checks that scripts give the recorded story.
