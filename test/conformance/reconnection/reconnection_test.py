@@ -145,7 +145,9 @@ def faults_of(row, size, ours, theirs):
         yield f"{ours['handshakes']:.1f} handshakes for each holder, of at most {limit:g}"
     if size == "large" and ours["dials"] > row.cost.dials:
         yield f"{ours['dials']:.0f} connection attempts for each holder"
-    if theirs and ours["lapses"] - theirs["lapses"] > 2 * ours["holders"] ** 0.5:
+    # Even in the smallest group, losing every lease is clearly worse than losing none.
+    by_chance = min(2 * ours["holders"] ** 0.5, max(ours["holders"] - 1, 1))
+    if theirs and ours["lapses"] - theirs["lapses"] > by_chance:
         yield f"{ours['lapses']} leases ran out, and {theirs['lapses']} with {BESIDE}"
     # Behind a round-robin balancer, chance decides how many attempts reach other replicas.
     if (theirs and not theirs["lapses"] and row.balancer != "all" and
