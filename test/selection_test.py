@@ -93,6 +93,7 @@ def inputs_of_tests():
     assert inputs.folder_of("libchubby/go/standby_test.go") in folders["go"]
     assert not inputs.is_product("libchubby/go/standby_test.go")
     assert inputs.is_product("libchubby/go/standby.go")
+    assert inputs.is_product("libchubby/go/export_test.go")
     assert inputs.is_product("libchubby/go/chubbytest/chubbytest.go")
     assert "test/java" in folders["conformance-java-planted"] - folders["conformance-go-planted"]
     assert {"test/cell/storage", "test/unit"} <= folders["conformance-server-planted"]

@@ -40,7 +40,9 @@ def is_older(commit: str, other: str) -> bool:
 def folder_of(path: str) -> str:
     """A folder includes its subfolders, except for those of test/cell and the reconnection test."""
     # Go requires a package's tests to be beside its source, but never compiles them into a program.
-    if path.startswith("libchubby/go/") and path.endswith("_test.go"):
+    # test/compat uses the hooks of export_test.go too.
+    if (path.startswith("libchubby/go/") and path.endswith("_test.go") and
+            Path(path).name != "export_test.go"):
         return "test/go"
     parts = Path(path).parts[:-1]
     is_nested = parts[1:2] == ("cell",) or parts[1:3] == ("conformance", "reconnection")
