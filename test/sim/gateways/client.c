@@ -387,7 +387,7 @@ static void frame_received(struct world *w, struct zk_client *c, struct jute_rea
 		return;
 	}
 	memmove(c->pending, c->pending + 1, --c->pending_count * sizeof(r));
-	if (c->connection->peer->queues_all_reads && r.write == 0 && r.opcode != ZK_PING)
+	if (c->connection->peer->reads_are_large && r.write == 0 && r.opcode != ZK_PING)
 		c->queued_read_ns = w->now_ns;
 	a.body = *in;
 	if (a.error == ZK_OK)

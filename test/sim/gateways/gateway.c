@@ -74,7 +74,7 @@ void sim_gateway_begin(struct world *w, struct sim_app *a)
 
 	sim_trace(w, "a%u starts as a gateway", a->index);
 	w->gateways->tally.gateways++;
-	a->gateway->queues_all_reads = config.queues_all_reads;
+	a->gateway->reads_are_large = config.queues_all_reads || config.pages_all_reads;
 	a->gateway->layer = zookeeper_new(&config, a->session);
 }
 

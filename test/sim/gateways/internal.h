@@ -47,7 +47,7 @@ struct sim_gateway {
 	struct zookeeper_figures figures;
 	struct world *world;
 	int64_t troubled_ns; /* until when it stood still, or its calls were delayed */
-	bool queues_all_reads;
+	bool reads_are_large; /* it queues all reads, or reads them in the smallest pages */
 };
 
 struct zk_connection {
@@ -161,7 +161,7 @@ struct zk_client {
 	struct zk_connection *connection;
 	bool is_connected; /* it has the answer to connect */
 	int64_t heard_ns, sent_ns;
-	int64_t queued_read_ns; /* when a gateway that queues all reads last answered one */
+	int64_t queued_read_ns; /* when a gateway whose reads are large last answered one */
 	struct buffer input;
 	int32_t last_xid;
 	struct zk_request pending[ZK_PENDING_MAX];
