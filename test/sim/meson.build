@@ -158,6 +158,10 @@ test('sim-two-pings', sim_exe, suite: 'sim', timeout: 120,
 # A client with a short timeout pings while its gateway recovers from a gap in the change feed.
 test('sim-ping-in-a-gap', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '716269', '--profile', 'gateways'])
+# The master's lease lapses for 65 ms between the arrivals of two waiters.
+test('sim-lapse-in-line', sim_exe, suite: 'sim', timeout: 240,
+  args: ['--seed', '796563716986', '--profile', 'lines', '--replicas', '3', '--spares', '0',
+    '--clients', '10'])
 test('sim-neighbours', sim_exe, suite: ['sim', 'slow'], timeout: 240,
   args: ['--seeds', sanitized ? '1..2' : '1..10', '--profile', 'neighbours'])
 # A distant master cannot keep up with its gateways, and must starve nobody.

@@ -54,6 +54,25 @@ static bool is_waiting_at(const struct lines_held *c, const struct host *h, bool
 	       !c->is_try;
 }
 
+static int64_t lapsed_of(const struct host *h)
+{
+	const struct lines_lease *l = &h->world->lines->leases[h->index];
+
+	return l->lapsed_ns + time_later(h->world->now_ns - l->counted_ns, 0);
+}
+
+void sim_lines_host_idle(const struct host *h)
+{
+	const struct world *w = h->world;
+
+	if (w->lines == NULL || h->paxos == NULL)
+		return;
+	w->lines->leases[h->index] = (struct lines_lease){
+		.lapsed_ns = lapsed_of(h),
+		.counted_ns = time_later(w->now_ns,
+					 sim_clock_true(&h->clock, paxos_lease_until(h->paxos)))};
+}
+
 /* ---- calls ---------------------------------------------------------------------------------- */
 
 void sim_lines_request(struct host *h, uint64_t call, uint32_t app, uint32_t life,
@@ -81,6 +100,7 @@ void sim_lines_request(struct host *h, uint64_t call, uint32_t app, uint32_t lif
 		.is_try = r->offer.wait_ns == 0,
 		.arrived_ns = w->now_ns,
 		.take_ns = r->offer.take_ns,
+		.lapsed_ns = lapsed_of(h),
 		.began_ns = is_current ? p->began_ns + w->now_ns - p->sent_ns : 0};
 }
 
@@ -95,7 +115,8 @@ static void check_turn(struct host *h, const struct lines_held *served)
 		const struct lines_held *c = &k->held[i];
 
 		if (is_waiting_at(c, h, served->is_of_jobs) && c->began_ns != 0 &&
-		    served->began_ns - c->began_ns > error_of(w, w->now_ns - c->began_ns))
+		    served->began_ns - c->began_ns >
+			    error_of(w, w->now_ns - c->began_ns) + lapsed_of(h) - c->lapsed_ns)
 			sim_fail(w, "L3: r%u passes a waiter that began %" PRId64 " ms earlier",
 				 h->id.n, (served->began_ns - c->began_ns) / NS_PER_MS);
 	}

@@ -6,7 +6,8 @@
  *   L1  While a serving master holds a waiter, no free slot or due job stays unoffered for longer
  *       than its previous offer lasts, or a new master gathers.
  *   L2  During the first offer of a node, no other waiter is told of it, unless it was released.
- *   L3  No waiter is served before a held one that began to wait earlier, under any master.
+ *   L3  No waiter is served before a held one that began to wait earlier, under any master. The
+ *       master's session clock stops while its lease has lapsed, so the order may be off by that.
  *   L4  A job in backoff is not offered.
  *   L5  A new master serves no waiter during LINE_GATHER_NS, so L3 covers all that return by then.
  *
@@ -59,7 +60,13 @@ struct lines_held {
 	uint64_t call;
 	bool is_of_jobs, is_try;
 	int64_t arrived_ns, take_ns;
-	int64_t began_ns; /* the true time, plus the delay of the request; 0: not known */
+	int64_t began_ns;  /* the true time, plus the delay of the request; 0: not known */
+	int64_t lapsed_ns; /* of the host's lease, when the call arrived */
+};
+
+/* The total time for which a host had no master lease, counted up to `counted_ns`. */
+struct lines_lease {
+	int64_t lapsed_ns, counted_ns;
 };
 
 struct lines_node {
@@ -73,6 +80,7 @@ struct sim_lines {
 	uint32_t job_count, held_count;
 	uint64_t slot_offers, job_offers;
 	int64_t elected_ns, unserved_ns;
+	struct lines_lease leases[MEMBERS_MAX];
 	struct lines_held held[LINES_HELD_MAX];
 	struct lines_node slots[LINES_SLOTS], jobs[LINES_JOBS_MAX];
 };
@@ -92,6 +100,7 @@ void sim_lines_request(struct host *h, uint64_t call, uint32_t app, uint32_t lif
 void sim_lines_reply(struct host *h, uint64_t call, const struct reply *r);
 void sim_lines_applied(struct world *w, const struct cell *c, const struct entry *e,
 		       const struct outcome *o);
+void sim_lines_host_idle(const struct host *h);
 void sim_lines_probe(struct world *w);
 void sim_lines_check_end(struct world *w);
 

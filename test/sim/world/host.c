@@ -4,6 +4,7 @@
  */
 #include "full.h"
 #include "gray/gray.h"
+#include "lines/lines.h"
 #include "members/members.h"
 #include "world/disk_damage.h"
 #include "world/wrong_state.h"
@@ -208,6 +209,7 @@ static void resigned_check(struct host *h)
 void sim_host_idle(struct host *h)
 {
 	sim_wrong_state_react(h);
+	sim_lines_host_idle(h);
 	resigned_check(h);
 	tick_schedule(h);
 	if (engine_wants_restart(h->engine) && !h->world->failed)
