@@ -549,6 +549,16 @@ void sim_check_promotion(struct host *master, const char *note)
 		sim_fail(master->world, "r%u gets a vote although it needs a snapshot", id.n);
 }
 
+void sim_check_candidacy(const struct host *h, const char *note)
+{
+	struct world *w = h->world;
+
+	/* A replica that has just started has not measured the round trip yet. */
+	if (w->distance.longest_ns > 0 && strstr(note, "no majority answered in time") != NULL &&
+	    w->now_ns - h->started_ns < sim_stretched(w, NS_PER_S))
+		w->excused_ns = w->now_ns;
+}
+
 void sim_check_settled(struct world *w)
 {
 	/* No election can be expected while a late message binds a replica to a former master. */

@@ -133,6 +133,7 @@ void sim_host_carry_out(struct host *h, const struct engine_output *out)
 	for (uint32_t i = 0; i < out->note_count; i++) {
 		sim_trace(h->world, "r%u: %s", h->id.n, out->notes[i].text);
 		sim_check_promotion(h, out->notes[i].text);
+		sim_check_candidacy(h, out->notes[i].text);
 	}
 	for (uint32_t i = 0; i < out->answer_count; i++)
 		if (sim_is_member_call(out->answers[i].call))
