@@ -559,6 +559,7 @@ struct world {
 	int64_t elected_ns;          /* when one was last elected */
 	int64_t late_lease_ns;       /* end of the leases granted to masters that were gone */
 	int64_t granting_ns;         /* total time with a master that no restore wait barred */
+	int64_t hung_until_ns;       /* the latest end of a disk's hang; 0: none has hung */
 	int64_t excused_ns;          /* when there was last a reason to have none */
 	int64_t masterless_ns;       /* when there had last been none for a second */
 	int64_t young_ns;            /* when one served last that had started shortly before */

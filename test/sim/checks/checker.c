@@ -538,6 +538,13 @@ static bool members_are_changing(const struct world *w)
 	return w->changes && w->now_ns - w->elected_ns < sim_stretched(w, NS_PER_S);
 }
 
+/* Returns whether every voter is needed, and the timeouts still allow for a disk that has hung. */
+static bool awaits_slow_disk(const struct world *w)
+{
+	return w->changes && !sim_members_can_spare_one(w) && w->hung_until_ns != 0 &&
+	       w->now_ns - w->hung_until_ns < 2 * sim_stretched(w, MASTER_WITHIN_NS);
+}
+
 void sim_check_promotion(struct host *master, const char *note)
 {
 	struct replica_id id;
@@ -553,9 +560,10 @@ void sim_check_candidacy(const struct host *h, const char *note)
 {
 	struct world *w = h->world;
 
-	/* A replica that has just started has not measured the round trip yet. */
+	/* Unlike a real network, the simulated one delivers Paxos messages during the handshake.
+	 * The round trip is measured only after it, so this replica could not allow for it. */
 	if (w->distance.longest_ns > 0 && strstr(note, "no majority answered in time") != NULL &&
-	    w->now_ns - h->started_ns < sim_stretched(w, NS_PER_S))
+	    w->now_ns - h->started_ns < 10 * w->distance.longest_ns)
 		w->excused_ns = w->now_ns;
 }
 
@@ -571,7 +579,8 @@ void sim_check_settled(struct world *w)
 	if (sim_serving(w) != NULL || w->now_ns - w->served_ns <= sim_stretched(w, NS_PER_S))
 		return;
 	w->is_master_late = true;
-	if ((awaits_state(w) || members_are_changing(w)) && extended_ns < w->options->until_ns)
+	if ((awaits_state(w) || members_are_changing(w) || awaits_slow_disk(w)) &&
+	    extended_ns < w->options->until_ns)
 		again_ns = extended_ns;
 	if (again_ns > w->now_ns && again_ns < w->options->until_ns)
 		sim_push(w, &(struct sim_event){.at_ns = again_ns, .kind = EVENT_SETTLED});

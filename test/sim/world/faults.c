@@ -245,6 +245,7 @@ static void slow_disk(struct world *w)
 	if (h == NULL)
 		return;
 	h->disk.slow_until_ns = w->now_ns + rng_between(&w->fault_rng, NS_PER_MS, 4 * NS_PER_S);
+	w->hung_until_ns = time_later(w->hung_until_ns, h->disk.slow_until_ns);
 	sim_trace(w, "r%u: its disk hangs", h->id.n);
 }
 
