@@ -49,8 +49,8 @@ void sim_watch_limits_draw(struct world *w)
 	/* A backlog of the visitors' changes would become a thousand messages in one step. */
 	if (w->options->profile->visitors > 0)
 		w->watch_limits.events_at_once = 0;
-	/* The window of a gateway's feed would shrink from 4 MiB to a few KiB. At a distance, that is
-	 * far less than the rate which the master always allows to bulk writers. */
+	/* The window of a gateway's feed would shrink from 4 MiB to a few KiB. At a distance,
+	 * that is far less than the rate which the master always allows to bulk writers. */
 	if (w->options->profile->neighbours && w->distance.longest_ns > 0)
 		w->watch_limits.events_sent = 0;
 }

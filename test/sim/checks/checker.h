@@ -96,7 +96,7 @@ void sim_check_fetch(struct host *from, const struct paxos_message *m);
 void sim_check_settled(struct world *w);
 /* If the master's note announces a new voter, that replica must not need a snapshot. */
 void sim_check_promotion(struct host *master, const char *note);
-/* If the note ends a candidacy that could not allow for distance, the wait for a master restarts. */
+/* The wait for a master restarts if the note ends a candidacy that did not know the distance. */
 void sim_check_candidacy(const struct host *h, const char *note);
 void sim_check_end(struct world *w);
 /* checker_clock.c: notes what the host's wall clock shows; checks an entry that was just

@@ -47,7 +47,8 @@ struct sim_gateway {
 	struct zookeeper_figures figures;
 	struct world *world;
 	int64_t troubled_ns; /* until when it stood still, or its calls were delayed */
-	bool reads_are_large; /* it queues all reads, or reads them in the smallest pages */
+	/* It queues all reads, or reads them in the smallest pages. */
+	bool reads_are_large;
 };
 
 struct zk_connection {

@@ -92,9 +92,9 @@ static void bulk_read(struct world *w, struct zk_client *c)
 }
 
 /* Pings overtake delayed requests, so a client may stay connected without being served. A gateway
- * that counts every read as large sends one read at a time, for all of its clients in turn, or needs
- * a round trip for each name of a listing. There, the time that a request spends behind earlier
- * reads of its own client does not count. */
+ * that counts every read as large sends one read at a time, for all of its clients in turn, or
+ * needs a round trip for each name of a listing. There, the time that a request spends behind
+ * earlier reads of its own client does not count. */
 static void progress_check(struct world *w, const struct zk_client *c)
 {
 	const int64_t since_ns = time_later(c->queued_read_ns, w->gateways->masterless_ns);
