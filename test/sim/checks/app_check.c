@@ -337,7 +337,7 @@ static void still_waits(struct world *w, const struct sim_app *a, const struct a
 void sim_check_apps_end(struct world *w, const struct host *master)
 {
 	struct master_counters counters;
-	bool late = may_find_dead(w, master->cell);
+	bool late = may_find_dead(w, master->cell), is_any_barred = false;
 	/* Each new master delays writes for one cache lease, and with them their sessions. */
 	const bool delays_writes = late && w->now_ns - w->elected_ns <
 						   cell_meta(master->cell)->cache.lease_ns;
@@ -362,7 +362,8 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 	sim_gateways_check_end(w);
 	sim_server_counters(master, &counters);
 	for (uint32_t lock = 0; lock < APP_LOCKS; lock++)
-		late = late || was_barred_late(w, lock);
+		is_any_barred = is_any_barred || was_barred_late(w, lock);
+	late = late || is_any_barred;
 	/* Among thousands of apps some always wait for an answer. */
 	if (counters.pending > 0 && !late && !has_visitors(w))
 		sim_fail(w, "liveness: r%u still has %llu pending calls", master->id.n,
@@ -374,6 +375,7 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 	 * too little time for any app to ask. */
 	if (w->options->origin != NULL && w->granting_ns < RESTORED_GRANTS_WITHIN_NS)
 		return;
-	if (w->apps->answered == 0 || w->apps->granted == 0)
+	/* Grants whose answers were lost may bar the locks for the rest of the run. */
+	if (w->apps->answered == 0 || (w->apps->granted == 0 && !is_any_barred))
 		sim_fail(w, "liveness: no app was ever granted a lock");
 }
