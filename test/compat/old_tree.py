@@ -26,6 +26,7 @@ C_PROGRAMS = {
     "async": "library/async*.c programs/waiter.c programs/want.c",
     "claim_library": "claims/claim_library.c ../../libchubby/base/check.c",
     "events": "events/events*.c programs/waiter.c programs/want.c",
+    "fence_calls": "fencing/files/calls.c programs/want.c",
     "hold_orders": "holds/orders.c programs/want.c",
     "holder": "programs/holder.c programs/history.c",
     "recipes": "recipes/recipes.c ../../libchubby/base/check.c",
@@ -35,7 +36,7 @@ C_PROGRAMS = {
     "watchers": "events/watchers.c",
     "../conformance/c_driver": "../conformance/drivers/c_*.c",
 }
-C_EXAMPLES = ["config", "contenders", "lock_all", "service"]
+C_EXAMPLES = ["config", "contenders", "fenced_file", "lock_all", "service"]
 
 
 def add_go(top: Path) -> None:

@@ -19,8 +19,8 @@ def main() -> None:
     if not (LOGS / f"{latest}.tar.xz").exists():
         sys.exit(f"release {latest} has no recorded log: run test/unit/replay/record {latest}")
     if sum(path.stat().st_size for path in LOGS.iterdir()) > MAX_TOTAL_BYTES:
-        sys.exit(f"{LOGS} exceeds {MAX_TOTAL_BYTES} bytes: delete the oldest recording, "
-                 "which the release gate then makes itself")
+        sys.exit(f"{LOGS} exceeds {MAX_TOTAL_BYTES} bytes: delete a recording whose data formats "
+                 "the others cover, or else the oldest. The release gate then makes it itself")
     found = list(differences(Path(sys.argv[1]).resolve()))
     if found:
         sys.exit("\n".join([f"{len(found)} replays differ, including:", *found[:10], ADVICE]))
