@@ -493,6 +493,8 @@ alone_tests = ['cache-long', 'claim_crowd-long', 'full_cell-long', 'slow_handsha
   'thin_links-long', 'watch-long', 'web_views-long', 'hold_service', 'machines-13', 'packages']
 # Kazoo's tests give each step a second or two, and report a missed step as a failed assertion.
 alone_tests += 'zookeeper-kazoo'
+# User Mode Linux is so slow beside other tests that these exceed their time limits.
+alone_tests += ['fence_nfs', 'power_cuts']
 
 foreach row : cell_tests
   name = row[0]
