@@ -22,6 +22,7 @@
 #include "replica/replica.h"
 #include "replica/resources/memory_limit.h"
 #include "support/service.h"
+#include "tls/tls.h"
 #include "web/web.h"
 
 static const char run_text[] =
@@ -222,6 +223,8 @@ int command_run(int argc, char **argv)
 	int code;
 
 	block_sighup();
+	/* With tls-web, the web port uses OpenSSL before net_open() does. */
+	tls_keep_until_exit();
 	config_init(&config);
 	trouble = run_settings(argc, argv, &config, &flags);
 	if (trouble != NULL || flags.help || flags.check) {

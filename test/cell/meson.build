@@ -79,9 +79,9 @@ cell_programs += {
 
 # Shims have no sanitizers: they are loaded into programs that have none, or their own, first.
 # stall_shim slows the disks of lib/gray.py; docs/testing.md says how to find races with it.
-foreach name, folder : {'clock_shim': 'programs', 'peer_name_shim': 'security',
-    'nfs_shim': 'fencing/files', 'no_sync_shim': 'storage/power', 'rename_shim': 'fencing/files',
-    'shelf_shim': 'storage', 'stall_shim': 'programs'}
+foreach name, folder : {'cleanup_shim': 'security', 'clock_shim': 'programs',
+    'nfs_shim': 'fencing/files', 'no_sync_shim': 'storage/power', 'peer_name_shim': 'security',
+    'rename_shim': 'fencing/files', 'shelf_shim': 'storage', 'stall_shim': 'programs'}
   cell_programs += {name: shared_library(name, folder / name + '.c',
     override_options: ['b_sanitize=none'])}
 endforeach
@@ -275,7 +275,7 @@ cell_tests = [
     'upgrade replaced snapshots --release previous'],
   ['watch',            'cell',    300, 'watchers'],
   ['web',              'cell',    360, ''],
-  ['web_tls',          'cell',    240, ''],
+  ['web_tls',          'cell',    240, 'cleanup_shim'],
   ['renewal',          'cell',    600, ''],
   ['openssl_cnf',      'cell',    240, ''],
   ['web_views',        'cell',    180, ''],

@@ -266,6 +266,22 @@ def prometheus():
 
 
 @case
+def clean_exit():
+    """OpenSSL keeps its state until the process has ended, although the web port uses it first"""
+    cells.needs_plain_build("must be loaded before the shim")
+    with Cell() as c:
+        c.stop(1)
+        shim = cells.preloading(f"{cells.BUILD}/test/cell/libcleanup_shim.so")
+        # Without this option, only root could read the memory map.
+        c.start(1, options=["--core-files", "yes"], env={**os.environ, **shim})
+        c.wait_master()
+        replica = c.running[1]
+        assert "cleanup_shim" in Path(f"/proc/{replica.pid}/maps").read_text(encoding="utf-8")
+        c.stop(1)
+        assert replica.returncode == 0, replica.returncode
+
+
+@case
 def browser():
     """Chromium, set up as in the manual, shows a protected lock's history, and then a refusal"""
     cases.needs("chromium")
