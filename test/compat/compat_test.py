@@ -69,7 +69,7 @@ def run_python(top, room, words, *selection):
     command = [sys.executable, "test/cell/run", file, *words[1:]]
     listed = run(top, [*command, "--list"])
     assert listed.returncode == 0, listed.stdout
-    names = choose(listed.stdout.split(), *selection)
+    names = choose(re.findall(r"(?m)^\S+$", listed.stdout), *selection)
     needs_java = "java" in words or words == ["conformance/recipes"]
     class_path = old_tree.compile_java(top, room) if needs_java else ""
     r = run(top, command + names, COMPAT_CLASS_PATH=class_path)
