@@ -1,7 +1,6 @@
-"""The previous release's own tests pass with this build. --release selects another release.
+"""The previous release's own tests pass with this build.
 
 Each row of selection.txt is a case, and differences.txt lists the failures that are expected.
-A row that would only repeat a current test runs only if it is named.
 """
 import os
 import re
@@ -10,15 +9,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-from lib import cases, go
+import old_tree
+import upgrade_steps
+from lib import cases, go, release
 
-cases.OPTIONS.setdefault("release", "previous")
-import old_tree  # noqa: E402
-import repeats  # noqa: E402
-from lib import release  # noqa: E402
-
-IS_FULL = cases.RELEASE or cases.LONG
-IS_PREVIOUS = release.LISTED == release.TABLE[-1]
 TIMEOUT = re.compile(r"(?m)^# (lib.cases.Late|subprocess.TimeoutExpired|_?queue.Empty|"
                      r"AssertionError: not within)\b")
 cases.share(old_tree.assembled)
@@ -34,11 +28,12 @@ def table(file):
 def read_differences():
     found = []
     for where, text, reason in table("differences.txt"):
-        version, row, name = where.split()
-        assert text and release.find(version) and row in ROWS, f"invalid difference: {where}"
-        assert re.match(r"(corrected|reworded|late): \S", reason), f"invalid reason: {reason}"
-        if release.find(version) == release.LISTED:
-            found.append((row, name, text, reason.startswith("late")))
+        row, name = where.split()
+        assert text and row in ROWS, f"invalid difference: {where}"
+        assert re.match(r"(changed|corrected|reworded|late): \S", reason), f"invalid: {reason}"
+        if reason.startswith("changed"):
+            upgrade_steps.check(reason)
+        found.append((row, name, text, reason.startswith("late")))
     return found
 
 
@@ -50,26 +45,20 @@ def run(top, words, **variables):
                           text=True, errors="replace", check=False)
 
 
-def choose(available, in_ci, omitted):
-    unknown = set(in_ci + omitted) - set(available)
-    assert not (unknown and IS_PREVIOUS), f"selection.txt names unknown cases: {unknown}"
-    names = [name for name in available
-             if name not in omitted and (IS_FULL or not in_ci or name in in_ci)]
-    if not names:
-        raise cases.Skipped("the release has none of these cases")
-    return names
+def choose(available, omitted):
+    unknown = set(omitted) - set(available)
+    assert not unknown, f"selection.txt names unknown cases: {unknown}"
+    return [name for name in available if name not in omitted]
 
 
-def run_python(top, room, words, *selection):
+def run_python(top, room, words, omitted):
     """Returns the process, the chosen cases, those that passed, and the (case, message) of each
     failure."""
     file = top / "test" / f"{words[0]}_test.py"
-    if not file.exists() and not IS_PREVIOUS:
-        raise cases.Skipped("the release does not have this test")
     command = [sys.executable, "test/cell/run", file, *words[1:]]
     listed = run(top, [*command, "--list"])
     assert listed.returncode == 0, listed.stdout
-    names = choose(re.findall(r"(?m)^\S+$", listed.stdout), *selection)
+    names = choose(re.findall(r"(?m)^\S+$", listed.stdout), omitted)
     needs_java = "java" in words or words == ["conformance/recipes"]
     class_path = old_tree.compile_java(top, room) if needs_java else ""
     r = run(top, command + names, COMPAT_CLASS_PATH=class_path)
@@ -79,11 +68,11 @@ def run_python(top, room, words, *selection):
             re.findall(r"(?m)^not ok \d+ (\w+).*\n((?:#.*\n)*)", r.stdout))
 
 
-def run_go(top, room, _, *selection):
+def run_go(top, room, _, omitted):
     """Is like run_python(). A test in Go can continue after a failure, and report several."""
     program = f"{room}/chubby.test"
     go.run("go", "test", "-c", "-vet=off", "-o", program, cwd=top / "libchubby/go")
-    names = choose(go.run(program, "-test.list=^Test").split(), *selection)
+    names = choose(go.run(program, "-test.list=^Test").split(), omitted)
     r = run(top, [program, "-test.parallel=2", "-test.timeout=15m",
                   f"-test.run=^({'|'.join(names)})$"], CHUBBY=go.CHUBBY, CHUBBYD=go.CHUBBYD)
     assert re.search(r"(?m)^(PASS|FAIL)$", r.stdout), r.stdout
@@ -116,20 +105,14 @@ def judge(row, r, names, passed, failures):
     print(f"{row}: {len(names)} cases, {len(expected)} expected differences")
 
 
-def add_case(row, test, selection):
-    in_ci = [word for word in selection.split() if word[0] not in "-*"]
-    omitted = [word[1:] for word in selection.split() if word[0] == "-"]
-
+def add_case(row, test, omitted):
     def check(top):
         with tempfile.TemporaryDirectory(prefix="chubby-compat-") as room:
             runner = run_go if test == "go test" else run_python
-            judge(row, *runner(top, room, test.split(), in_ci, omitted))
+            judge(row, *runner(top, room, test.split(), omitted.split()))
 
-    check.__doc__ = f"{test} of release {release.LISTED[0] if release.LISTED else release.NAME}"
-    if repeats.is_repetition(test, IS_FULL):
-        globals()[row] = cases.long_case(check)
-    else:
-        globals()[row] = (cases.case if in_ci or "*" in selection else cases.nightly_case)(check)
+    check.__doc__ = f"{test} of release {release.LISTED.version}"
+    globals()[row] = cases.case(check)
 
 
 ROWS = {row: rest for row, *rest in table("selection.txt")}

@@ -1,4 +1,4 @@
-"""Assembles a source tree that has an earlier release's tests and this tree's product."""
+"""Assembles a source tree that has the previous release's tests and this tree's product."""
 from __future__ import annotations
 
 import contextlib
@@ -10,6 +10,7 @@ import subprocess
 from pathlib import Path
 from typing import Iterator
 
+import upgrade_steps
 from lib import java, release
 from lib.cell import BUILD, TOP
 
@@ -55,11 +56,10 @@ def compile_c(top: Path, program: str, sources: list[Path], *flags: str) -> None
     output.parent.mkdir(parents=True, exist_ok=True)
     wrapped = {name for path in sources
                for name in re.findall(r"__wrap_(\w+)", path.read_text(encoding="utf-8"))}
-    if sources:  # An older release may lack the program.
-        subprocess.run(["cc", "-w", "-D_GNU_SOURCE", "-pthread", "-Ilibchubby", *flags,
-                        "-Itest/cell/programs", "-o", output, *sources, f"-L{library}",
-                        *(f"-Wl,--wrap={name}" for name in wrapped),
-                        f"-Wl,--as-needed,-rpath,{library}", "-lchubby"], cwd=top, check=True)
+    subprocess.run(["cc", "-w", "-D_GNU_SOURCE", "-pthread", "-Ilibchubby", *flags,
+                    "-Itest/cell/programs", "-o", output, *sources, f"-L{library}",
+                    *(f"-Wl,--wrap={name}" for name in wrapped),
+                    f"-Wl,--as-needed,-rpath,{library}", "-lchubby"], cwd=top, check=True)
 
 
 def compile_java(top: Path, classes: str) -> str:
@@ -74,6 +74,7 @@ def compile_java(top: Path, classes: str) -> str:
 def fill(top: Path) -> None:
     archive = subprocess.check_output([*release.GIT, "archive", release.COMMIT, *OLD], cwd=TOP)
     subprocess.run(["tar", "-xC", top], input=archive, check=True)
+    upgrade_steps.apply(top)
     (top / "build/libchubby").mkdir(parents=True)
     for path in NEW_BUILD:
         (top / "build" / path).symlink_to(Path(BUILD, path))
@@ -82,8 +83,8 @@ def fill(top: Path) -> None:
     add_go(top)
     shutil.copy(Path(__file__).with_name("java_launcher.py"), top / "test/lib/java.py")
     for name, patterns in C_PROGRAMS.items():
-        groups = [list(top.glob(f"test/cell/{p}")) for p in patterns.split()]
-        compile_c(top, f"test/cell/{name}", sum(groups, []) if groups[0] else [])
+        compile_c(top, f"test/cell/{name}",
+                  [path for p in patterns.split() for path in top.glob(f"test/cell/{p}")])
     for name in "clock_shim", "stall_shim":
         compile_c(top, f"test/cell/lib{name}.so", [top / f"test/cell/programs/{name}.c"],
                   "-shared", "-fPIC")
