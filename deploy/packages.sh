@@ -29,13 +29,12 @@ PACKAGES_SITE=(
 	mkdocs mkdocs-material mandoc protobuf-compiler
 	python3-astroid python3-lxml python3-protobuf python3-pymdownx
 )
-# What `test/run --all` needs besides. libinih-dev is for an earlier release, which the test of
-# upgrades builds.
+# What `test/run --all` needs besides.
 # shellcheck disable=SC2034
 PACKAGES_TEST=(
 	"${PACKAGES_BASIC[@]}" clang-tidy shellcheck pyflakes3 mypy pycodestyle gunicorn
 	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
-	libinih-dev debootstrap python3-venv nodejs lua5.1 php-cli php-curl
+	debootstrap python3-venv nodejs lua5.1 php-cli php-curl
 	cmake valgrind clang musl-tools gdb umoci skopeo "${PACKAGES_IMAGE[@]}"
 	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
 	python3-apscheduler celery faketime "${PACKAGES_SITE[@]}" maven spin

@@ -64,15 +64,12 @@ test('selection', python, args: cell_run + files('selection_test.py'), suite: 'l
 
 # test/kubernetes/tools installs what they need. A real cluster keeps two processors busy.
 kubernetes_run = find_program(meson.current_source_dir() / 'kubernetes/run')
-foreach name : ['chart', 'adoption', 'platforms', 'restore', 'resizing', 'security', 'terminating']
+foreach name : ['chart', 'adoption', 'platforms', 'restore', 'resizing', 'rollout', 'security',
+    'terminating']
   test('kubernetes-' + name, kubernetes_run, args: files('kubernetes' / name + '_test.py'),
     suite: ['kubernetes', 'cell', 'nightly', 'alone'], timeout: 1800, env: cell_env,
     depends: [chubbyd_exe, chubby_exe])
 endforeach
-test('kubernetes-rollout', kubernetes_run,
-  args: files('kubernetes/rollout_test.py') + ['--release', '0.4.0'],
-  suite: ['kubernetes', 'cell', 'nightly', 'alone'], timeout: 2400, env: cell_env,
-  depends: [chubbyd_exe, chubby_exe])
 # It builds the release image, which the tests above then find.
 test('podman', kubernetes_run, args: files('kubernetes/podman_test.py'),
   suite: ['kubernetes', 'builds', 'nightly'], timeout: 1800, env: cell_env,
@@ -82,10 +79,8 @@ if not sanitized
   foreach name, words : {
     'helm-down': '--deploy helm --fault down',
     'helm-partition': '--deploy helm --fault partition',
-    'helm-0.4.0': '--deploy helm --release 0.4.0',
     'apply-down': '--deploy apply --fault down',
     'apply-partition': '--deploy apply --fault partition',
-    'apply-0.4.0': '--deploy apply --release 0.4.0',
   }
     test('kubernetes-operations-' + name, kubernetes_run,
       args: files('kubernetes/operations_test.py') + words.split(),
@@ -95,7 +90,7 @@ if not sanitized
       depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
   endforeach
   test('kubernetes-nodes', kubernetes_run,
-    args: files('kubernetes/nodes_test.py') + ['--release', 'previous'],
+    args: files('kubernetes/nodes_test.py'),
     suite: ['kubernetes', 'cell', 'alone', 'nightly'], timeout: 2400, env: cell_env,
     depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
 endif

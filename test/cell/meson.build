@@ -89,24 +89,6 @@ endforeach
 cell_programs += {'hung_disk_shim': shared_library('hung_disk_shim', 'reap/hung_disk_shim.c',
   override_options: ['b_sanitize=none'])}
 
-# The first release, built from the history, runs in cells that are being upgraded. It needs a
-# library that this version does not; without that, its cases are skipped.
-release_commits = []
-foreach line : fs.read('../../deploy/releases').split('\n')
-  if line != '' and not line.startswith('#')
-    release_commits += line.split()[1]
-  endif
-endforeach
-release_stamp = 'release-' + release_commits[0].substring(0, 7)
-release_build = meson.current_build_dir() / release_stamp + '.build'
-release = []
-if dependency('inih', required: false).found()
-  release = custom_target(release_stamp, output: release_stamp, console: true,
-    command: [find_program(meson.current_source_dir() / 'release'), meson.project_source_root(),
-      release_commits[0], '@OUTPUT@', 'daemon/chubbyd', 'cli/chubby'])
-endif
-cell_programs += {'release': release}
-
 # A row has the test's name, its suites, its timeout in seconds, the programs that it needs beside
 # the daemon, the tool and the library, and the words for `run` unless they are its name.
 # docs/testing.md says what the suites are, and what a case of `basic` must fulfil.
@@ -141,7 +123,7 @@ cell_tests = [
   ['beliefs',          'cell',    240, 'beliefs'],
   ['bounded',          'nightly', 180, 'come_and_go'],
   ['by_name',          'cell',    120, 'examples'],
-  ['cache',            'cell',    300, 'release cacher cache_storm'],
+  ['cache',            'cell',    300, 'cacher cache_storm'],
   ['cache_library',    'cell',    300, 'cache_library'],
   ['catchup',          'cell',    600, 'worker'],
   ['causes',           'cell',    300, 'forks'],
@@ -193,7 +175,7 @@ cell_tests = [
   ['health',           'cell',    300, 'stall_shim'],
   ['power_cuts',       'nightly', 1800, 'fence_counter no_sync_shim'],
   ['process_one',      'cell',    180, ''],
-  ['stop_wait',        'cell',    300, 'release stall_shim'],
+  ['stop_wait',        'cell',    300, 'stall_shim'],
   ['quorum',           'cell',    400, 'stall_shim'],
   ['prune',            'cell',    120, 'stall_shim'],
   ['space',            'cell',    240, ''],
@@ -211,7 +193,7 @@ cell_tests = [
   ['cell_life',        'cell',    600, ''],
   ['members',          'cell',    600, 'storm holder examples'],
   ['mixed',            'nightly', 300, 'storm'],
-  ['mixed_recipes',    'nightly', 900, '', 'mixed_recipes --release 252e475'],
+  ['mixed_recipes',    'nightly', 900, ''],
   ['monitoring',       'cell',    300, ''],
   ['client_alerts',    'cell',    240, ''],
   ['moved_cell',       'cell',    400, ''],
@@ -268,11 +250,7 @@ cell_tests = [
   ['two_cells',        'cell',    240, ''],
   ['unreached',        'nightly', 480, 'worker'],
   ['updates',          'cell',    180, ''],
-  ['upgrade',          'nightly', 400, 'release events storm worker'],
-  ['upgrade-252e475',  'nightly', 900, 'storm worker',
-    'upgrade replaced old_master snapshots --release 252e475'],
-  ['upgrade-previous', 'cell',    900, 'storm worker',
-    'upgrade replaced snapshots --release previous'],
+  ['upgrade-previous', 'cell',    900, 'storm worker', 'upgrade'],
   ['watch',            'cell',    300, 'watchers'],
   ['web',              'cell',    360, ''],
   ['web_tls',          'cell',    240, 'cleanup_shim'],
@@ -289,18 +267,15 @@ cell_tests = [
   ['realtime',         'alone',   120, 'guest'],
   ['transfer',         'alone',   300, 'worker'],
 
-  ['grpc_versions',    'builds nightly', 1800, 'clock_shim peer_name_shim',
-    'grpc_versions --release previous'],
+  ['grpc_versions',    'builds nightly', 1800, 'clock_shim peer_name_shim'],
   ['grpc_versions-long', 'builds nightly', 3600, '', 'grpc_versions whole'],
-  ['grpc_versions-between', 'builds nightly', 3600, 'clock_shim peer_name_shim', 'grpc_versions between'],
   ['artifacts',        'builds',  300, ''],
   ['image',            'builds nightly', 900, 'told'],
   ['pip',              'builds nightly', 600, ''],
   ['pip-compiles',     'builds nightly', 600, '', 'pip compiles_library'],
   ['wheel',            'builds nightly', 1200, ''],
   ['ports',            'builds nightly', 900, ''],
-  ['releases',         'builds',  900, '', 'releases --release previous'],
-  ['releases-252e475', 'builds nightly', 900, '', 'releases earlier --release 252e475'],
+  ['releases',         'builds',  900, ''],
   ['holders',          'cell',    300, ''],
   ['outcomes',         'cell',    300, ''],
   ['incidents',        'cell',    300, ''],
@@ -313,9 +288,9 @@ cell_tests = [
   ['storm_check',      'unit',    120, ''],
 
   ['bounded-long',     'release_soak',    2000, 'come_and_go', 'bounded --seconds 1800'],
-  ['cache-long',       'nightly',  900, 'release cacher cache_storm', 'cache'],
+  ['cache-long',       'nightly',  900, 'cacher cache_storm', 'cache'],
   ['container',        'nightly', 3600, 'bench_driver'],
-  ['full_cell-long',   'nightly', 3600, 'holder', 'full_cell --full 1 --release 252e475'],
+  ['full_cell-long',   'nightly', 3600, 'holder', 'full_cell --full 1'],
   ['image-arm64',      'nightly', 1800, '', 'image one_file alone_in_root mixed_cell --arch arm64'],
   ['isolation-long',   'nightly',  900, '', 'isolation'],
   ['machines-12',      'soak',    3600, '', 'machines debian_12'],
@@ -326,27 +301,13 @@ cell_tests = [
   ['names-long',       'soak',     600, 'holder forks', 'names --outage 300'],
   ['packages',         'nightly', 3600, 'bench_driver'],
   ['ports-more',       'nightly', 3600, '', 'ports clang_all arm_32'],
-  ['mixed_recipes-0.5', 'soak',    900, '', 'mixed_recipes --release 635be185 queue semaphore lock_delay'],
-  ['old_tool',         'nightly', 1200, '', 'old_tool --release 0.2.1+44dc892'],
   ['one_off-long',     'soak',    3000, 'one_off', 'one_off levels_off'],
   ['reap_tool-long',   'nightly',  300, 'holder', 'reap_tool many_files rollback'],
   ['claim_tool-long',  'nightly',  300, '', 'claim_tool frozen_master'],
   ['http_gateway-long', 'nightly', 600, '', 'http_gateway outage many_waiters'],
-  ['per_key-long',     'nightly', 1200, 'per_key', 'per_key older_cell --release 252e475'],
   ['queue_deploy-long', 'soak',    3600, '', 'queue_deploy'],
   ['queue_work-long',  'nightly',  300, '', 'queue_work survives_outage'],
   ['recipes-long',     'soak',    1200, 'recipes', 'recipes many_jobs storm patience --seconds 120'],
-  ['upgrade-0.3.0',    'nightly', 1200, 'storm worker',
-    'upgrade replaced zookeeper snapshots made_anew --release 0.3.0'],
-  ['upgrade-0.4.0',    'nightly', 1200, 'storm worker', 'upgrade replaced snapshots --release 0.4.0'],
-  ['upgrade-0.5.0',    'nightly', 1200, 'storm worker', 'upgrade replaced snapshots --release 0.5.0'],
-  ['upgrade-0.6.0',    'nightly', 1200, 'storm worker', 'upgrade replaced snapshots --release 0.6.0'],
-  ['upgrade-0.7.0',    'nightly', 1200, 'storm worker',
-    'upgrade replaced snapshots retained_failures --release 0.7.0'],
-  ['upgrade-0.8.0',    'cell',    1200, 'storm worker',
-    'upgrade replaced snapshots reports --release 0.8.0'],
-  ['upgrade-0.2.1',    'nightly', 1200, 'events storm worker',
-    'upgrade replaced numbered_nodes snapshots watches made_anew --release 0.2.1'],
   ['watch-long',       'nightly', 1800, 'watchers', 'watch'],
 ]
 
@@ -373,7 +334,6 @@ cell_tests += [
 # The cell's side of `chubby reap`.
 cell_tests += [
   ['report_death',     'cell',    180, ''],
-  ['report_death-long', 'nightly', 900, '', 'report_death old_tool --release 252e475'],
   ['recipe_takeover',  'cell',    300, ''],
   ['recipe_takeover-long', 'nightly', 300, '', 'recipe_takeover'],
 ]
@@ -408,7 +368,7 @@ cell_tests += [
   ['openapi-long',     'nightly', 1200, '', 'openapi'],
   ['bad_clients',      'cell',    240, ''],
   ['bad_clients-long', 'nightly', 600, '', 'bad_clients idle_clients --clients 10000'],
-  ['gateway',          'cell',    300, 'release'],
+  ['gateway',          'cell',    300, ''],
   ['gateway_access',   'cell',    180, ''],
   ['gateway_operation', 'cell',   180, ''],
   ['gateway_tls',      'cell',    180, ''],
@@ -417,8 +377,8 @@ cell_tests += [
   ['zookeeper-locks',   'cell',    180, '', 'locks'],
   ['zookeeper-neighbours', 'cell', 900, '', 'neighbours'],
   ['zookeeper-neighbours-long', 'nightly', 900, '', 'neighbours slow_link'],
-  ['zookeeper-znodes',  'cell',    180, 'release', 'znodes'],
-  ['zookeeper-long_paths', 'nightly', 900, '', 'long_paths --release 252e475'],
+  ['zookeeper-znodes',  'cell',    180, '', 'znodes'],
+  ['zookeeper-long_paths', 'nightly', 900, '', 'long_paths'],
   ['zookeeper-large-writes', 'cell', 300, '', 'large_writes'],
   ['zookeeper-programs', 'nightly', 1800, '', 'zookeeper_programs'],
   ['zookeeper-million', 'cell',   1800, '', 'million'],

@@ -10,13 +10,6 @@ test('chaos', find_program('run'), args: ['--minutes', '1', '--seed', '1', '--ne
 test('chaos-long', find_program('run'), args: ['--minutes', '10', '--need-world'],
   suite: ['chaos', release_soak], timeout: 1200, is_parallel: false, env: cell_env,
   depends: chaos_needs)
-# A cell that is upgraded and taken back meanwhile. The first release does not say that it has no memory
-# when it ends for want of it, so that fault is left out.
-test('chaos-upgrade', find_program('run'),
-  args: ['--minutes', '10', '--seed', '1', '--need-world', '--earlier', release_build, '--faults',
-    'kill,power,stop,cut,oneway,loss,slow,delay,full,disk,hang,clock,descriptors'],
-  suite: ['chaos', 'nightly'], timeout: 1200, is_parallel: false, env: cell_env,
-  depends: [chaos_needs, release])
 # A replica that waits for its failed disk.
 test('disk', python, args: cell_run + files('disk_test.py'), suite: 'cell', timeout: 200,
   priority: 200, env: cell_env, depends: [chaos_shim, chubbyd_exe, chubby_exe])

@@ -89,15 +89,12 @@ class Replica:
 
 
 class ChaosCell(cells.Cell):
-    """A cell with a supervisor of its own, which judges why a replica has ended. With `versions`
-    that says which program a replica is, whenever it starts."""
+    """A cell with a supervisor of its own, which judges why a replica has ended."""
 
-    def __init__(self, network, versions=None):
+    def __init__(self, network):
         def in_network(i):
             return f"{world.address(i)}:7401", f"{world.address(i)}:7501"
-        super().__init__(COUNT, addresses=in_network if network else None, web=False,
-                         maker=versions and versions.earlier)
-        self.versions = versions
+        super().__init__(COUNT, addresses=in_network if network else None, web=False)
         self.network = network
         os.chmod(self.data, 0o755)
         self.all = {i: Replica(i, self.data) for i in range(1, COUNT + 1)}
@@ -129,8 +126,7 @@ class ChaosCell(cells.Cell):
         self.wait_master()
 
     def spawn(self, replica):
-        program = self.versions.choose(replica.number) if self.versions else cells.CHUBBYD
-        command = [program, "run", "--data", replica.data, *OPTIONS]
+        command = [cells.CHUBBYD, "run", "--data", replica.data, *OPTIONS]
         if self.network:
             command = self.network.inside(replica.number) + command
         env = dict(self.env, **cells.preloading(SHIM), CHAOS_CONTROL=replica.control.path)

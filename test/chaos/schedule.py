@@ -81,9 +81,7 @@ class Chaos:
         self.complaints = []
         self.slow_returns = 0
         self.over = threading.Event()
-        # Who is killed may come back as another version.
-        other = ["kill"] if c.versions and "kill" in kinds else kinds
-        tracks = [few(seed, "one", kinds), few(seed, "other", other), many(seed, "many", kinds)]
+        tracks = [few(seed, "one", kinds), few(seed, "other", kinds), many(seed, "many", kinds)]
         self.threads = [threading.Thread(target=self.play, args=(track,), daemon=True)
                         for track in tracks]
 

@@ -99,7 +99,7 @@ test('conformance-server-planted', python, suite: ['cell', 'nightly'], timeout: 
   depends: server_needs)
 test('conformance-recipes', python, args: cell_run + files('recipes_test.py'), suite: 'cell',
   timeout: 900, priority: 150, env: cell_env, depends: all_needs)
-test('conformance-recipes-long', python, args: [cell_run, files('recipes_test.py'), '--release', '635be185'],
+test('conformance-recipes-long', python, args: cell_run + files('recipes_test.py'),
   suite: ['cell', soak], timeout: 1800, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
   depends: all_needs)
 test('conformance-planted-apply', python, suite: 'cell', env: cell_env,
@@ -108,8 +108,6 @@ test('contention', python, args: cell_run + files('contention_test.py'), suite: 
   timeout: 1200, priority: 150, env: cell_env, depends: all_needs)
 test('claim_storm', python, args: [cell_run, 'claim_storm'], suite: 'cell', timeout: 1200,
   priority: 150, env: cell_env, depends: all_needs)
-test('claim_versions', python, args: [cell_run, 'claim_versions', '--release', '252e475'],
-  suite: ['cell', 'nightly'], timeout: 1200, priority: 150, env: cell_env, depends: all_needs)
 # Its cells mostly wait, but other tests could take the CPU time that a lease depends on.
 test('conformance-reconnection', python, args: cell_run + files('reconnection/reconnection_test.py'),
   suite: ['cell', 'alone'], is_parallel: false, timeout: 3600, env: cell_env,

@@ -4,7 +4,6 @@
   --tls 1          all cases use TLS
   --members N      in the large service; half of them are separate processes of the tool
   --watchers N     likewise
-  --release REV    semaphores are also tried on a cell of this release, which makes no offers
 """
 import contextlib
 import hashlib
@@ -14,7 +13,7 @@ import signal
 import time
 
 from clients import CLIENTS
-from lib import cases, release
+from lib import cases
 from lib import cell as cells
 from lib.cases import case, long_case, option
 from scene import ANSWER_S, OUTCOMES, PATH, Program, Scene, never
@@ -142,16 +141,6 @@ def semaphore(commands):
     """all share two slots in the order of arrival, refuse another count, and can stop waiting"""
     with playing(commands) as (s, drivers):
         take_turns(s, drivers, is_ordered=True)
-
-
-@long_case
-def semaphore_on_old_cell(commands):
-    """they also share the slots if the master makes no offers"""
-    daemon = os.path.join(release.built(), "daemon", "chubbyd")
-    s = Scene(1, TLS, 60, maker=daemon)
-    s.cell.programs[1] = daemon
-    with s.playing():
-        take_turns(s, start(s, commands), is_ordered=False)
 
 
 def reduce_after_offer(s, d):

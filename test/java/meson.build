@@ -29,7 +29,7 @@ test('java-shards-isolation-long', python, suite: ['cell', 'nightly'], timeout: 
 test('java-go-shards', python, suite: ['cell', 'nightly'], timeout: 900, env: cell_env,
   args: [cell_run, 'shards_ports'], depends: java_needs)
 test('java-go-shards-long', python, suite: ['cell', 'nightly'], timeout: 1800, env: java_long,
-  args: [cell_run, 'shards_ports', '--release', '252e475'],
+  args: [cell_run, 'shards_ports'],
   depends: [java_needs, cell_programs['shard_worker'], cell_programs['idle_members']])
 
 test('java-leader-long', python, args: [cell_run, files('lifecycle_test.py'), 'leader'],

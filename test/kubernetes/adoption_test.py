@@ -1,31 +1,20 @@
-"""In the cluster of cluster.py: a cell of five replicas, and the way from the manifests of version
-0.3.0 to today's, and on to the chart. All pods run today's programs."""
+"""In the cluster of cluster.py: a cell of five replicas, and the way from the plain manifests
+to the chart."""
 import functools
 import re
-import subprocess
 
-from lib import cases, release
+from lib import cases
 from lib.cases import case
-from lib.cell import CHUBBYD, TOP
+from lib.cell import TOP
 
-import images
 from charts import CHART, Cell
 from cluster import cluster
 
 # The zones differ in size, so that replicas are not spread evenly by chance.
 cases.story(functools.partial(cluster, "aaabbc"))
-OLD = release.find("0.2.1+44dc892").commit
 ADOPT = ["--take-ownership", "--server-side=false", "--set", "backups.storage.size=",
          "--set", "applications={shop}", "--set", "minReadySeconds=1"]
 tokens = []
-
-
-def apply_old(c, name):
-    release.needs_history(OLD)
-    r = subprocess.run([*release.GIT, "show", f"{OLD}:deploy/kubernetes/{name}"],
-                       capture_output=True, text=True, check=True)
-    c.tool("kubectl", "apply", "-f", "-",
-           text=r.stdout.replace("image: chubby\n", f"image: {images.CURRENT}\n"))
 
 
 @case
@@ -42,30 +31,18 @@ def five(c):
 
 @case
 def plain(c):
-    """today's manifests are applied over the old ones, and a holder keeps its lock"""
+    """the plain manifests create a cell, in which a client holds a lock"""
     c.namespaces("chubby", "shop")
-    cell, made = Cell(c, "chubby"), f"{c.directory}/made"
-    apply_old(c, "certificates.yaml")
-    hosts = [f"chubby-{i}.replicas.chubby.svc" for i in range(3)]
-    c.tool(CHUBBYD, "init", "--cell", "berlin", "--out", made,
-           *(f"--replica={i + 1}={h}:7401,{h}:7501,0.0.0.0:7601" for i, h in enumerate(hosts)))
-    for i in range(3):
-        c.tool("tar", "-C", f"{made}/{i + 1}", "-cf", f"{made}/chubby-{i}.tar", ".")
-    c.tool("kubectl", "-n", "chubby", "create", "secret", "generic", "new-cell",
-           *(f"--from-file={made}/chubby-{i}.tar" for i in range(3)))
-    apply_old(c, "cell.yaml")
+    cell = Cell(c, "chubby")
+    c.tool("kubectl", "apply", "-f", f"{TOP}/deploy/kubernetes")
+    c.call("PATCH", "/apis/apps/v1/namespaces/chubby/statefulsets/chubby",
+           {"spec": {"minReadySeconds": 1}})
     c.create({"apiVersion": "cert-manager.io/v1", "kind": "Certificate",
               "metadata": {"name": "old", "namespace": "chubby"},
               "spec": {"secretName": "old", "uris": ["spiffe://berlin/client/old"],
                        "usages": ["client auth"], "issuerRef": {"name": "chubby-clients"}}})
-    c.wait_for("the old cell", cell.has_rolled)
-    c.call("DELETE", "/api/v1/namespaces/chubby/secrets/new-cell")
-    cell.hold("old")
-
-    c.tool("kubectl", "apply", "-f", f"{TOP}/deploy/kubernetes")
-    c.call("PATCH", "/apis/apps/v1/namespaces/chubby/statefulsets/chubby",
-           {"spec": {"minReadySeconds": 1}})
     cell.settle()
+    cell.hold("old")
     assert cell.peer_addresses() == [f"chubby-{i}.chubby.svc:7501" for i in range(3)]
     assert [len(pod.containers) for pod in cell.replicas()] == [1, 1, 1]
     cell.check_holder()
@@ -77,7 +54,6 @@ def plain(c):
 def chart(c):
     """the chart takes that cell over, but only with its authority; old clients keep their locks and
     rights, and an application gets a lock"""
-    release.needs_history(OLD)  # The previous case has made the cell from it.
     cell = Cell(c, "chubby")
     r = cell.helm("install", *ADOPT, check=False)
     assert r.returncode != 0 and "copy the secret" in r.stderr, r

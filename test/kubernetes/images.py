@@ -41,9 +41,9 @@ def place_of(name: str) -> Iterator[pathlib.Path]:
         yield place
 
 
-def build(source: str, archive: pathlib.Path, work: str, **variables: str) -> None:
+def build(source: str, archive: pathlib.Path, work: str) -> None:
     r = subprocess.run([f"{source}/deploy/image", "--out", work], stdout=subprocess.PIPE,
-                       env=dict(os.environ, CHUBBY_WORK=work, **variables), text=True, check=True)
+                       env=dict(os.environ, CHUBBY_WORK=work), text=True, check=True)
     os.rename(r.stdout.strip(), archive)
 
 
@@ -73,10 +73,7 @@ def released() -> Image:
             source.mkdir(exist_ok=True)
             run(*release.GIT, "archive", f"--output={source}/tar", release.COMMIT)
             run("tar", "-C", str(source), "-xf", f"{source}/tar")
-            # Early releases copy the libraries that ldd names. The image's loader finds them only
-            # in Debian's directory, and a newer GCC brings its own libstdc++ in another.
-            debians = "/usr/lib/" + run("/usr/bin/cc", "-print-multiarch").strip()
-            build(str(source), archive, f"{source}/work", LD_LIBRARY_PATH=debians)
+            build(str(source), archive, f"{source}/work")
             shutil.rmtree(source)
     name, = json.loads(run("tar", "-xOf", str(archive), "manifest.json"))[0]["RepoTags"]
     return Image(str(archive), name, "chubby:old")

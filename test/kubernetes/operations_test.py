@@ -5,7 +5,6 @@ The leases have their default lengths, so the test needs the machine for itself.
 
   --deploy helm|apply           `helm upgrade`, or `helm template | kubectl apply`
   --fault none|down|partition   what happens to the master just before each operation
-  --release 0.4.0               begin with the chart and the image of that release
 """
 import concurrent.futures
 import contextlib
@@ -13,20 +12,17 @@ import json
 import re
 import time
 
-from lib import cases, release
+from lib import cases
 from lib.cases import case
 
 import holders
 import images
-import manual
 from charts import CHART, Cell
 from cluster import cluster
 from rotation import rotate
 
 USES_HELM = {"helm": True, "apply": False}[cases.option("deploy", "helm")]
 FAULT = cases.option("fault", "none")
-IS_FROM_RELEASE = "release" in cases.OPTIONS
-FIRST_TAG = "old" if IS_FROM_RELEASE else images.VERSION
 assert FAULT in ("none", "down", "partition"), "--fault must be none, down or partition"
 # A blocked operation is observed for this long, so that a lost quorum would expire the leases.
 OBSERVE_S = holders.DEFAULT_LEASE_MS / 1000 + 1
@@ -39,7 +35,7 @@ class Site:
 
     def __init__(self, c):
         self.c, self.cell, self.held = c, Cell(c, "chubby"), None
-        self.values = {"applications": ["shop"], "image": {"tag": FIRST_TAG}}
+        self.values = {"applications": ["shop"], "image": {"tag": images.VERSION}}
 
     def kubectl(self, *words):
         return self.c.tool("kubectl", "-n", "chubby", *words).stdout
@@ -47,8 +43,8 @@ class Site:
     def values_file(self):
         return self.c.write("values.json", json.dumps(self.values))
 
-    def deploy(self, *options, chart=CHART):
-        words = ["-n", "chubby", "chubby", chart, "--values", self.values_file(), *options]
+    def deploy(self, *options):
+        words = ["-n", "chubby", "chubby", CHART, "--values", self.values_file(), *options]
         if USES_HELM:
             self.c.tool("helm", "upgrade", "--install", "--reuse-values", *words)
         else:
@@ -120,35 +116,20 @@ class Site:
 @cases.story
 @contextlib.contextmanager
 def site():
-    if IS_FROM_RELEASE:
-        release.needs_history(release.COMMIT)
     holders.prepare()
-    with cluster(has_old_image=IS_FROM_RELEASE) as c:
+    with cluster() as c:
         yield Site(c)
-
-
-def prepare_first_apply(s):
-    """Follows the manual's steps that precede `kubectl apply` over a 0.4.0 installation."""
-    block, = (b for b in manual.blocks("docs/compatibility.md") if "YOUR-VALUES.yaml" in b)
-    s.c.shell(block.replace("YOUR-VALUES.yaml", s.values_file()))
-    s.wait_for("the new certificates", lambda: s.cell.desk("sh", "-ec", "; ".join(
-        f"chubby ls --timeout=5s --servers=chubby-{i}.chubby.svc:7401 /ls/berlin"
-        for i in range(3))).returncode == 0)
-    s.settle()
 
 
 @case
 def install(s):
     """applications in all languages acquire locks in a new cell"""
     s.c.namespaces("chubby", "shop")
-    if IS_FROM_RELEASE:
-        s.deploy(chart=images.released_chart(s.c.directory))
-    else:
-        # Without the default pause, a rollout is faster than the DNS caches.
-        s.values["minReadySeconds"] = 1
-        s.deploy()
+    # Without the default pause, a rollout is faster than the DNS caches.
+    s.values["minReadySeconds"] = 1
+    s.deploy()
     s.cell.settle()
-    s.held = holders.Holders(s.cell, f"chubby:{FIRST_TAG}")
+    s.held = holders.Holders(s.cell, f"chubby:{images.VERSION}")
     s.held.check()
 
 
@@ -157,15 +138,10 @@ def upgrade(s):
     """an upgrade replaces every replica; during a fault it waits, says why, and then resumes"""
     before = s.cell.replicas()
     s.values["image"]["tag"] = "next"
-    if IS_FROM_RELEASE and not USES_HELM:
-        assert FAULT == "none", "the manual requires a healthy cell for this upgrade"
-        prepare_first_apply(s)
     s.c.dns.cache(30)
     with concurrent.futures.ThreadPoolExecutor() as pool, s.fault():
         deployment = pool.submit(s.deploy)
-        if FAULT != "none" and IS_FROM_RELEASE:
-            s.expect_wait("waiting: ", lambda: s.logs("chubby-wait-for-quorum"))
-        elif FAULT != "none":
+        if FAULT != "none":
             deployment.result()
             s.expect_wait(f"the quorum may need|{DELAYED_STOP}", lambda: s.logs("chubby-2")
                           + s.kubectl("describe", "statefulset", "chubby"))

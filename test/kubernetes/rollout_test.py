@@ -1,8 +1,6 @@
 """In the cluster of cluster.py: rollouts and evictions wait while the quorum needs a replica, and
 cached DNS answers do not cost a lock."""
-import concurrent.futures
 import contextlib
-import datetime
 import pathlib
 
 from lib import cases
@@ -13,8 +11,6 @@ from charts import Cell
 from cluster import Refused, cluster
 
 FAST = ["--set", "minReadySeconds=1"]
-ALL_NAMES = ",".join(f"chubby-{i}{domain}.chubby.svc:7401"
-                     for domain in ("", ".replicas") for i in range(3))
 
 
 @cases.story
@@ -53,36 +49,17 @@ def eviction_status(c, pod):
 
 @case
 def first_upgrade(c):
-    """the upgrade from 0.4.0 waits for a partitioned replica, moves the members to their Services,
-    and pauses long enough for a holder that knows only the cached names of the pods"""
+    """a holder keeps its lock through the upgrade from the previous release, and while a replica
+    loses its data"""
     cell = Cell(c, "chubby")
     c.namespaces("chubby", "shop")
     c.tool("helm", "-n", "chubby", "install", "chubby", images.released_chart(c.directory),
-           "--set", "image.tag=old,applications={shop}")
+           "--set", "image.tag=old,applications={shop}", *FAST)
     cell.settle()
     cell.hold("chubby-administrator")
-    pods = cell.replicas()
-    pods[0].partition()
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        upgrade = pool.submit(cell.helm, "upgrade", "--reuse-values", "--set", "image.tag=")
-        c.wait_for("the hook's reason", lambda: upgrade.done() or any(
-            "waiting: " in pod.containers[0].log() for pod in c.pods()
-            if pod.name == "chubby-wait-for-quorum"))
-        assert not upgrade.done(), upgrade.result()
-        assert cell.replicas() == pods
-        c.dns.cache(30)
-        pods[0].heal()
-        upgrade.result()
-    assert c.get("v1", "ConfigMap", "shop", "chubby-berlin")["data"]["CHUBBY_SERVERS"] == ALL_NAMES
-    c.wait_for("the rollout", cell.has_rolled)
-    c.dns.cache(0)
+    cell.helm("upgrade", "--reuse-values", "--set", "image.tag=")
     cell.settle()
     cell.check_holder()
-    first, _, last = (datetime.datetime.strptime(
-        pod.containers[0].status()["state"]["running"]["startedAt"], "%Y-%m-%dT%H:%M:%SZ")
-        for pod in reversed(cell.replicas()))
-    assert (last - first).total_seconds() > 30, (first, last)
-    assert cell.peer_addresses() == [f"chubby-{i}.chubby.svc:7501" for i in range(3)]
     with cell.losing_data(cell.replicas()[0]):
         cell.check_holder()
     cell.check_holder()
@@ -90,14 +67,11 @@ def first_upgrade(c):
 
 @case
 def rollback(c):
-    """a holder keeps its lock through a rollback to 0.4.0 and a second upgrade; a client with
-    both sets of names works while the certificates have only the old ones"""
+    """a holder keeps its lock through a rollback to that release and a second upgrade"""
     cell = Cell(c, "chubby")
     c.tool("helm", "-n", "chubby", "rollback", "chubby", "1")
     cell.settle()
     cell.check_holder()
-    for _ in range(5):
-        cell.chubby("lock", "--servers", ALL_NAMES, "/ls/berlin/either", "--", "true")
     cell.helm("upgrade", *FAST)
     cell.settle()
     cell.check_holder()

@@ -120,12 +120,12 @@ class CacheStorm:
             self.pauser.join()
         self.complaints += storm.stop_clients(self.clients)
 
-    def judge(self, cell_caches=True):
+    def judge(self):
         """Returns the complaints. A run without hits would show nothing about the cache."""
         complaints, self.figures = judge(self.directory)
         if not self.figures["writes"] or not self.figures["reads"]:
             complaints.append("the clients with caches have not both written and read")
-        if cell_caches and self.figures["hits"] * 4 < self.figures["reads"]:
+        if self.figures["hits"] * 4 < self.figures["reads"]:
             complaints.append(f"the caches answered only {self.figures['hits']} of "
                               f"{self.figures['reads']} reads")
         return self.complaints + complaints

@@ -16,10 +16,10 @@ TOLD_WITHIN_S = 30
 class Holder:
     """Holds the lock until it is told that it is lost."""
 
-    def __init__(self, c, name, chubby=cells.CHUBBY):
+    def __init__(self, c, name):
         grant = os.path.join(c.data, name)
         self.process = subprocess.Popen(
-            [chubby, "lock", "--timeout", "60s", JOB, "--", "sh", "-c",
+            [cells.CHUBBY, "lock", "--timeout", "60s", JOB, "--", "sh", "-c",
              'echo "$CHUBBY_FENCING_TOKEN $CHUBBY_SEQUENCER" >"$0.new" && mv "$0.new" "$0" && '
              "exec sleep 1000", grant],
             env=c.env, stderr=subprocess.PIPE, text=True)
@@ -29,9 +29,9 @@ class Holder:
         self.token = int(token)
 
 
-def lost_with_its_cell(count, old_chubby=cells.CHUBBY):
+def lost_with_its_cell(count):
     with cells.Cell(count, joining=True) as c:
-        old = Holder(c, "old", old_chubby)
+        old = Holder(c, "old")
         c.lose_disk(*c.first_machines())
         c.make()
         c.start(*c.first_machines())

@@ -1,7 +1,6 @@
-"""An earlier release, as test/cell/release builds it from the history.
+"""The previous release, as test/cell/release builds it from the history.
 
---release names it: a version in deploy/releases, `previous` for the last row there, or any commit.
-The default is the first release, which Meson builds; the others are built here.
+It is the last row of deploy/releases. --release selects another version there, or any commit.
 """
 import fcntl
 import os
@@ -33,7 +32,7 @@ def find(name: str) -> Optional[Release]:
 
 
 TABLE = read_table()
-NAME = cases.option("release", TABLE[0].version)
+NAME = cases.option("release", "previous")
 LISTED = find(NAME)
 COMMIT = LISTED.commit if LISTED else NAME
 STAMP = os.path.join(BUILD, "test", "cell", f"release-{COMMIT[:7] if LISTED else COMMIT}")
@@ -64,8 +63,6 @@ def built() -> str:
         fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may want the same release
         if not stamp.exists() or "no history" in stamp.read_text(encoding="utf-8"):
             needs_history(COMMIT)
-            if LISTED == TABLE[0] and not stamp.exists():
-                raise cases.Missing("the earlier release is not built; it needs libinih-dev")
             subprocess.run([os.path.join(TOP, "test", "cell", "release"), "--unoptimized", TOP,
                             COMMIT, STAMP, "daemon/chubbyd", "cli/chubby"], check=True)
     outcome = stamp.read_text(encoding="utf-8").strip()

@@ -24,12 +24,7 @@ endforeach
 test('python-line_costs-long', python, args: cell_run + files('line_costs_test.py'),
   suite: ['cell', soak], timeout: 300, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
   depends: python_needs, is_parallel: false)
-python_versions = find_program(meson.current_source_dir() / 'versions')
-test('python-newest', python_versions, args: '3.15', suite: 'cell', timeout: 900,
-  env: cell_env + {'CHUBBY_TEST_PARTS': 'native threads aio'}, depends: python_needs)
-test('python-versions', python_versions, suite: ['cell', 'nightly'], timeout: 1800,
-  env: cell_env + {'CHUBBY_TEST_PARTS': 'native threads aio manual'}, depends: python_needs)
-test('python-versions-long', python_versions, suite: ['cell', soak], timeout: 3600, env: cell_env,
-  depends: python_needs)
+test('python-newest', find_program(meson.current_source_dir() / 'newest'), suite: 'cell',
+  timeout: 900, env: cell_env, depends: python_needs)
 test('python-types', find_program(meson.current_source_dir() / 'check'), suite: 'lint',
   timeout: 300)

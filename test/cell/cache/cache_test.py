@@ -16,7 +16,7 @@ import sys
 import threading
 import time
 
-from lib import cache_storm, cases, release, replica
+from lib import cache_storm, cases, replica
 from lib import cell as cells
 from lib.cases import case
 
@@ -412,15 +412,3 @@ def acl():
         assert reader("follow", B).text == "secret"
         c.chubby("put", "/ls/local/acl/readers", "spiffe://local/client/ann")
         reader("read", B, codes=("PERMISSION_DENIED",))
-
-
-@case
-def unfinished_upgrade():
-    """a cell caches nothing until its upgrade is finished"""
-    maker = os.path.join(release.built(), "daemon", "chubbyd")
-    with with_clients(cells.Cell(1, maker=maker)) as (c, client):
-        c.chubby("put", A, "old")
-        reader = client()
-        assert [reader("read", A).hits for _ in range(1000)][-1] == 0
-        c.chubby("upgrade", "finish")
-        assert reader("warm", A).hits > 0

@@ -174,8 +174,7 @@ int main(int argc, char **argv)
 		{"kinds", run_kinds},       {"lost", run_lost},       {"slow", run_slow},
 		{"threads", run_threads},   {"ends", run_ends},       {"feed", run_feed},
 		{"failover", run_failover}, {"restart", run_restart}, {"names", run_names},
-		{"versions", run_versions}, {"restore", run_restore}, {"outage", run_outage},
-		{"rights", run_rights},
+		{"restore", run_restore},   {"outage", run_outage},   {"rights", run_rights},
 	};
 
 	alarm(150); /* a hang ends the program */

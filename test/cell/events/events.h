@@ -70,6 +70,5 @@ void run_restore(void);
 void run_outage(void);
 void run_names(void);
 void run_rights(void);
-void run_versions(void);
 
 #endif

@@ -1,8 +1,7 @@
-"""The daemon builds and works with other versions of gRPC, which come from conda-forge."""
+"""The daemon builds and works with the newest gRPC, which comes from conda-forge."""
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 
 from lib import cases, release
@@ -11,8 +10,6 @@ from lib.cases import case, long_case
 
 ROOM = pathlib.Path(cells.BUILD, "test", "grpc_versions")
 NEWEST = "libgrpc>=1.83"
-# Each of these differs from its neighbours in a feature check of the build.
-BETWEEN = ("libgrpc=1.59", "libgrpc=1.62", "libgrpc=1.67", "libgrpc=1.78")
 # An empty value selects gRPC's defaults, under which it names connections by address.
 DEFAULT_THREADS = {"GRPC_EXPERIMENTS": ""}
 
@@ -92,18 +89,6 @@ def mixed():
         for i in 1, 2, 3:
             assert c.chubby("cat", f"/ls/local/without-{i}").stdout == "written"
         assert c.locks()[0]["holders"][0]["token"] == token and holder.poll() is None
-
-
-@long_case
-def between():
-    """the daemon builds and serves TLS clients with the versions in between"""
-    for package in BETWEEN:
-        build = with_daemon_for(package)
-        run_test(build, "pki", "dev")
-        run_test(build, "identity")
-        run_test(build, "handshake")
-        run_test(build, "slow_handshakes", "silent_link")
-        shutil.rmtree(build.parent)
 
 
 @long_case

@@ -10,7 +10,7 @@ import subprocess
 import termios
 import time
 
-from lib import cases, raw, release
+from lib import cases, raw
 from lib import cell as cells
 from lib.cases import case
 
@@ -260,20 +260,3 @@ def team():
             # The role operate includes look, so whoever may revoke also learns the lease.
             c.chubby("put", "/ls/local/acl/operate", "spiffe://local/client/ann")
             assert bound(c, "revoke", "--yes", A, tls=ann) == [12, 27, 15]
-
-
-@cases.nightly_case
-def old_cell():
-    """against an older cell, the commands work and say which answers need an upgrade"""
-    old = os.path.join(release.built(), "daemon", "chubbyd")
-    cell = cells.Cell(1, maker=old, web=False)
-    cell.programs = {1: old}
-    with sessions(2, cell) as (c, (ann, bob)):
-        acquire(ann, A)
-        acquire(bob, LONG, A)
-        for words in ["who", A], ["locks"], ["sessions"], ["session", "show", str(bob.id)]:
-            says(screen(c, *words), str(bob.id))
-            says(c.chubby(*words).stderr, "upgrade the cell")
-        told = ask(c, "session", "show", bob.id)
-        assert [p["path"] for p in told["held"] + told["awaited"]] == [LONG, A], told
-        assert bound(c, "revoke", "--yes", LONG)[0] == bound(c, "session", "end", ann.id)[0] == 60

@@ -3,8 +3,7 @@ import os
 import subprocess
 
 from lib import cell as cells
-from lib import release
-from lib.cases import case, long_case
+from lib.cases import case
 
 PER_KEY = os.path.join(cells.BUILD, "test", "cell", "per_key")
 KEY = "/ls/local/key"
@@ -14,30 +13,15 @@ def has_no_keys(c):
     return "key" not in c.chubby("ls", "/ls/local").stdout
 
 
-def play_ends(c):
-    with subprocess.Popen([PER_KEY, "ends"], env=c.env, stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE, text=True) as p:
-        assert p.stdout.readline() == "done\n"
-        cells.wait_for("the nodes to disappear", lambda: has_no_keys(c))
-    assert p.returncode == 0
-
-
 @case
 def ends():
     """refused, timed out, discarded and lost locks leave nothing in a session that lives on"""
     with cells.Cell(replicas=1) as c:
-        play_ends(c)
-
-
-@long_case
-def older_cell():
-    """the same holds for a cell of an earlier release, which ignores the acquire of an Open"""
-    old = os.path.join(release.built(), "daemon", "chubbyd")
-    with cells.Cell(replicas=1, maker=old, started=False, web=False) as c:
-        c.programs[1] = old
-        c.start(1)
-        c.wait_master()
-        play_ends(c)
+        with subprocess.Popen([PER_KEY, "ends"], env=c.env, stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, text=True) as p:
+            assert p.stdout.readline() == "done\n"
+            cells.wait_for("the nodes to disappear", lambda: has_no_keys(c))
+        assert p.returncode == 0
 
 
 @case

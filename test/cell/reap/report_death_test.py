@@ -1,13 +1,11 @@
 """ReportDeath on a real cell: its effects, its records, and the sessions that it refuses."""
 import contextlib
 import json
-import os
 import pathlib
-import subprocess
 
 from lib import cell as cells
-from lib import raw, release
-from lib.cases import case, long_case
+from lib import raw
+from lib.cases import case
 from lib.raw import pb
 
 LOCK = "/ls/local/job"
@@ -81,13 +79,3 @@ def refusals():
             outcome = connection.call("ReportDeath", report_of(connection, session))
             assert outcome.code == "INVALID_ARGUMENT", outcome
         assert c.locks(LOCK)[0]["holders"]
-
-
-@long_case
-def old_tool():
-    """the tool of an earlier release reads a history that contains a death"""
-    tool = os.path.join(release.built(), "cli", "chubby")
-    with cells.Cell(replicas=1) as c, connect(c) as connection:
-        assert report(contender(connection))
-        output = subprocess.check_output([tool, "history", "--json", LOCK], env=c.env, timeout=60)
-        assert ends(output) == ["unknown" if release.LISTED.format < 8 else "died"]

@@ -1,6 +1,4 @@
-"""Queues, semaphores and shard groups that an earlier release created, during a rolling upgrade.
-
-usage: test/cell/run mixed_recipes --release 252e475 [CASE...]
+"""Queues, semaphores and shard groups that the previous release created, during an upgrade.
 
 Each recipe starts with the old tool on an old cell. New clients join the old ones, before and after
 the cell is upgraded. The work holds a file lock, which shows if two clients ever do the same work.
@@ -131,24 +129,6 @@ def semaphore():
                 user.end(0)  # Signal 0 lets the current run finish.
             assert {status for user in users for status in user.statuses} == {0}
         assert set(lines(m.cell, "slots")) == {"1", "2"}
-
-
-@case
-def lock_delay():
-    """on the old cell, new clients pass over a slot or job in lock-delay, which looks free"""
-    queue = PATH + "-queue"
-    revoked = "sh", "-c", f'{cells.CHUBBY} revoke --yes "$CHUBBY_LOCK_PATH"; exec sleep 600'
-    shown = "sh", "-c", 'echo "${CHUBBY_SLOT:-$(cat)}"'
-    with mixed() as m:
-        for job in "delayed", "free":
-            m.run("new", "queue", "put", queue, job)
-        for words, next_one in (("lock", "--slots", "2", PATH), "2"), \
-                (("queue", "take", queue), "free"):
-            m.run("new", *words, "--lock-delay", "60", "--", *revoked, status=76)
-            assert m.run("new", *words, "--try", "--", *shown).strip() == next_one
-        subprocess.run([sys.executable, "-B", "-c", IN_PYTHON, '[ "$CHUBBY_SLOT" = 2 ]'],
-                       env=m.cell.env, check=True, timeout=cases.HANG_S)
-        m.run("new", "queue", "take", "--try", queue, status=75)
 
 
 @case

@@ -1,13 +1,12 @@
 """A planned stop does not cost the quorum."""
 import json
-import os
 import signal
 import socket
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from lib import cases, doctor, release
+from lib import cases, doctor
 from lib import cell as cells
 from lib.cases import case
 from lib.gray import GrayCell
@@ -127,22 +126,6 @@ def can_stop():
         check_can_stop(c)
 
 
-@case
-def older_replicas():
-    """stop-wait and can-stop work with replicas of an earlier release"""
-    older = os.path.join(release.built(), "daemon", "chubbyd")
-    with cells.Cell(3, maker=older, started=False) as c:
-        c.programs = {2: older, 3: older}
-        c.start(2, 3)
-        c.start(1, options=["--stop-wait", "1h"])
-        c.wait_whole()
-        c.stop(1)
-        assert "the quorum does not need this replica" in c.log(1)
-        c.programs[1] = older
-        c.start(1)
-        check_can_stop(c)
-
-
 def add_sessions(c, count):
     """Repeats the requests that a failover refuses."""
     def are_enough():
@@ -158,12 +141,10 @@ def add_sessions(c, count):
 
 @case
 def standbys():
-    """can-stop --standbys waits longer with more sessions, also for an older replica"""
-    older = os.path.join(release.built(), "daemon", "chubbyd")
-    with cells.Cell(3, maker=older, tls=False, started=False) as c:
+    """can-stop --standbys waits longer with more sessions"""
+    with cells.Cell(3, tls=False, started=False) as c:
         c.start(1, 2, options=["--stop-wait", "1h", "--stop-wait-standbys", "yes"])
         add_sessions(c, 130)
-        c.programs = {3: older}
         began = time.monotonic()
         c.start(3)
         answer = c.chubby("member", "can-stop", "1", "--wait", "--standbys", "--json")

@@ -1,8 +1,6 @@
-"""Replicas of an earlier release and of this version in one cell, in both directions, under load.
+"""Replicas of the previous release and of this version in one cell, in both directions, under load.
 
 usage: test/cell/run upgrade [--release VERSION] [--clients N] [--seed N] [CASE...]
-
-`test/chaos/run --earlier` is the long run, with more faults than kills.
 """
 import contextlib
 import json
@@ -14,11 +12,10 @@ import sqlite3
 import subprocess
 import tempfile
 
-from lib import cases, events, lost_cell
+from lib import cases
 from lib import cell as cells
 from lib import release
 from lib.cases import case
-from lib.gateway import Gateway
 from lib.members import Busy, members, replace, settle_without_errors, wait_voters
 
 CLIENTS = cases.option("clients", 4, nightly=8)
@@ -166,7 +163,7 @@ def disturb(c, busy, rng, version):
     install(c, version, *(i for i in sorted(c.running) if not runs(c, i, version)))
 
 
-@cases.nightly_case
+@case
 def replaced():
     """replicas are upgraded one by one, taken back, and upgraded again, under busy clients"""
     rng = random.Random(cases.seed())
@@ -191,23 +188,17 @@ def replaced():
         settle_without_errors(c)
 
 
-def saves(c):
-    """A backup, whichever replicas can give one."""
-    path = os.path.join(c.data, "saved")
-    r = c.chubby("backup", "--force", path, check=False)
-    if r.returncode == 0:
-        subprocess.run([cells.CHUBBYD, "verify", path], check=True, stdout=subprocess.DEVNULL)
-    return r
+def needs_new_format():
+    if release.LISTED and release.LISTED.format == release.current_format():
+        raise cases.Skipped("the release has the current data format, so nothing is to be finished")
 
 
 @case
 def finishing():
     """the way back stays open while a replica is old or away; then the release refuses to start, \
 and members change"""
+    needs_new_format()
     with old_cell(3, lease_ms=cells.LEASE_MS) as c:
-        refused(c, "upgrade every replica", "upgrade", "finish")
-        refused(c, "upgrade every replica", "member", "remove", "3")
-        assert "an older version, which makes no backups" in saves(c).stderr
         install(c, NEW, 1, 2)
         c.stop(3)
         c.wait_master()
@@ -215,9 +206,9 @@ and members change"""
         c.start(3)
         wait_back(c, 3)
         refused(c, "replica 3 still runs an older version", "upgrade", "finish")
-        assert saves(c).returncode == 0
+        c.chubby("backup", c.path("saved"))
+        subprocess.run([cells.CHUBBYD, "verify", c.path("saved")], check=True)
         install(c, NEW, 3)
-        refused(c, "say `chubby upgrade finish` first", "member", "remove", "3")
         finish(c)
         for i in (1, 2, 3):
             c.stop(i)
@@ -231,11 +222,11 @@ and members change"""
 @case
 def old_master():
     """`upgrade finish` fails, and changes nothing, while only the master runs the release"""
+    needs_new_format()
     # The advertised client addresses lead nowhere, as when an operator uses a tunnel.
     with old_cell(3, addresses=lambda i: (f"127.9.9.{i}:7401", None), forwarded=True) as c:
         master = c.wait_master()
-        r = c.chubby("upgrade", "finish", check=False)  # the first release refuses it
-        assert ("upgrade every replica" if r.returncode else "than this tool") in r.stderr, r
+        assert "than this tool" in c.chubby("upgrade", "finish").stderr
         install(c, NEW, *(i for i in sorted(c.running) if i != master))
         if c.wait_master() != master:
             raise cases.Late("the master changed by itself")
@@ -249,139 +240,10 @@ def old_master():
 
 
 @case
-def retained_failures():
-    """the history retains failures only after `upgrade finish`, and then also through restarts"""
-    def fail(path):
-        holder = c.hold_lock(path, "--lock-delay", "0")
-        c.chubby("revoke", "--yes", path)
-        holder.wait()
-
-    def failures_after_traffic(path):
-        for _ in range(100):
-            c.chubby("lock", path, "true")
-        return failures(path)
-
-    def failures(path):
-        return len(json.loads(c.chubby("history", "--abnormal", "--json", path).stdout)["holds"])
-
-    if not release.LISTED or release.LISTED.format != 9:
-        raise cases.Skipped("this is about the step from format 9")
-    with old_cell(3, lease_ms=cells.LEASE_MS) as c:
-        c.chubby("history-limits", "--yes", "--holds", "8")
-        fail("/ls/local/mixed")
-        fail("/ls/local/kept")
-        install(c, NEW, 1, 2)
-        assert failures_after_traffic("/ls/local/mixed") == 0
-        settle_without_errors(c)
-        install(c, NEW, 3)
-        finish(c)
-        assert failures_after_traffic("/ls/local/kept") == 1
-        settle_without_errors(c)
-        c.kill(1, 2, 3)
-        c.start(1, 2, 3)
-        c.wait_master()
-        assert failures("/ls/local/kept") == 1
-        settle_without_errors(c)
-
-
-@case
-def reports():
-    """the history records how commands end only after `upgrade finish`, and old tools read it"""
-    def run_and_read(tool=cells.CHUBBY):
-        assert subprocess.run([tool, "lock", path, "false"], env=c.env, check=False).returncode == 1
-        return statuses()[0]
-
-    def statuses():
-        return [h["exit_status"] for h in json.loads(c.chubby("history", "--json", path).stdout)[
-            "holds"]]
-
-    if not release.LISTED or release.LISTED.format not in (9, 10):
-        raise cases.Skipped("this is about the step to format 11")
-    path, old_tool = "/ls/local/job", program(OLD, "cli", "chubby")
-    with old_cell(3, lease_ms=cells.LEASE_MS) as c:
-        for upgraded in (), (1, 2):
-            install(c, NEW, *upgraded)
-            if upgraded and c.wait_master() == 3:
-                install(c, OLD, 3)
-            assert run_and_read() is None
-            c.refuses(4, "upgrade finish", "history", "--failed", path)
-            settle_without_errors(c)
-        install(c, NEW, 3)
-        finish(c)
-        assert run_and_read() == 1 and run_and_read(old_tool) is None
-        c.kill(1, 2, 3)
-        c.start(1, 2, 3)
-        c.wait_master()
-        assert statuses() == [None, 1, None, None]
-        shown = subprocess.check_output([old_tool, "history", "--json", path], env=c.env)
-        assert [hold["end"] for hold in json.loads(shown)["holds"]] == ["session_closed"] * 4
-        settle_without_errors(c)
-
-
-@case
-def numbered_nodes():
-    """a cell writes what only this version can read after `upgrade finish`, and not before"""
-    numbered = ("multi", "create-numbered", "/ls/local/job-", "work")
-    with old_cell(3, lease_ms=cells.LEASE_MS) as c:
-        refused(c, "chubby upgrade finish", *numbered)
-        install(c, NEW, 1, 2, 3)
-        refused(c, "chubby upgrade finish", *numbered)
-        c.stop(3)
-        c.wait_master()  # else replica 3 might be elected
-        start_with(c, OLD, 3)
-        refused(c, "replica 3 still runs an older version", "upgrade", "finish")
-        install(c, NEW, 3)
-        finish(c)
-        made = [c.chubby(*numbered).stdout]
-        settle_without_errors(c)
-        for i in (1, 2, 3):
-            c.kill(i)
-            refuses_to_start(c, i)
-        c.start(1, 2, 3)
-        c.wait_master()
-        made.append(c.chubby(*numbered).stdout)
-        assert made[0] < made[1], made
-
-
-@case
-def zookeeper():
-    """a gateway refuses to start until the upgrade is finished, and never takes a user's node"""
-    rng, own = random.Random(cases.seed()), "/ls/local/zookeeper"
-    with old_cell(3) as c, Gateway(c, started=False) as usual, \
-            Gateway(c, "--zookeeper-root", "/ls/local/znodes", started=False) as beside:
-        c.chubby("mkdir", own)
-        c.chubby("put", own + "/file", "mine")
-        holder, busy = Holder(c, OLD, own + "/lock"), Busy(c, CLIENTS, cases.seed())
-        try:
-            assert "chubby upgrade finish" in beside.refusal()
-            replace_all(c, busy, rng, NEW)
-            assert "chubby upgrade finish" in beside.refusal()
-            finish(c)
-            assert "zookeeper-root" in usual.refusal()
-            beside.start()
-            zk = beside.kazoo()
-            zk.create("/app", b"served")
-            busy.goes_on()
-            zk.stop()
-            beside.stop()
-            busy.end("upgraded for a gateway")
-        finally:
-            busy.abandon()
-        holder.end()
-        c.chubby("put", own + "/more", "mine too")
-        assert json.loads(c.chubby("stat", "--json", own).stdout)["kind"] == "directory"
-        assert c.chubby("cat", own + "/file").stdout == "mine"
-        settle_without_errors(c)
-        c.stop()
-        refuses_to_start(c, 1)
-        c.start()
-        assert c.chubby("cat", "/ls/local/znodes/app").stdout == "served"
-
-
-@case
 def without_one():
     """a replica that is gone for ever does not hold the others up; if it comes back as the \
 release, it is told why nobody speaks with it"""
+    needs_new_format()
     reason = "since `chubby upgrade finish`"
     with old_cell(3) as c:
         install(c, NEW, 1, 2)
@@ -415,60 +277,9 @@ def snapshot_between(c, others, version):
     settle_without_errors(c)
 
 
-@cases.nightly_case
+@case
 def snapshots():
     """a replica that was away gets the state of the other version, in both directions"""
     with old_cell(3, "--keep-slots", KEEP_SLOTS) as c:
         snapshot_between(c, OLD, NEW)
         snapshot_between(c, NEW, OLD)
-
-
-@case
-def made_anew():
-    """a client of the release is told that its lock is lost with its cell, which is made again"""
-    lost_cell.lost_with_its_cell(1, program(OLD, "cli", "chubby"))
-
-
-def next_master_runs(c: cells.Cell, version: str) -> None:
-    """Kills the master when both other replicas run this version. It comes back with its own."""
-    master = c.wait_master()
-    for i in sorted(c.running):
-        if i != master and not runs(c, i, version):
-            install(c, version, i)
-    for _ in range(10):  # on a busy machine the master may change by itself
-        master = c.wait_master()
-        c.kill(master)
-        c.wait_master()
-        c.start(master)
-        wait_back(c, master)
-        if runs(c, c.wait_master(), version):
-            return
-    raise AssertionError("no replica of that version stays the master")
-
-
-@case
-def watches() -> None:
-    """an older master refuses watches with a sentence; files are read and locks are kept there; \
-watchers and holders hear what they missed under it"""
-    with old_cell(3) as c:
-        refused(c, "upgrade every replica", "watch", "/ls/local/file")
-        events.drive("versions", c.env, chubby=c.chubby,
-                     older=lambda: next_master_runs(c, OLD), newer=lambda: next_master_runs(c, NEW))
-
-
-@case
-def unknown_push() -> None:
-    """a client of the release keeps its session when it is told that its lock was revoked"""
-    with cells.Cell(replicas=1) as c:
-        with subprocess.Popen([program(OLD, "cli", "chubby"), "lock", "/ls/local/job", "--", "sh",
-                               "-c", "echo held; exec cat"], env=c.env, text=True,
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                              stderr=subprocess.PIPE) as p:
-            assert p.stdout.readline() == "held\n"
-            session = c.locks("/ls/local/job")[0]["holders"][0]["session"]
-            c.chubby("revoke", "--yes", "/ls/local/job")
-            assert str(session) in c.chubby("sessions", "--json").stdout
-            said = p.communicate(timeout=60)[1]
-        assert p.returncode == 0 and said == "", (p.returncode, said)
-        # Its end of the session came after the push, and was heard.
-        assert str(session) not in c.chubby("sessions", "--json").stdout

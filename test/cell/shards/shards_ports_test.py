@@ -1,7 +1,7 @@
 """Shard workers in Go and Java, which share no code with the C library.
 
 CHUBBY_TEST_KINDS selects the languages. The long cases mix them with C workers, and with workers
-of the release that --release names.
+of the previous release.
 """
 import contextlib
 import itertools

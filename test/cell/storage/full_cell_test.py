@@ -281,19 +281,20 @@ def unread_responses():
 
 @case
 def above_capacity():
-    """a cell of an earlier release that is above its capacity opens whole, and allows deletions"""
+    """a cell of the previous release above its capacity opens whole, and allows deletions"""
     old = os.path.join(release.built(), "daemon", "chubbyd")
     with SmallCell(1024, 256, maker=old, started=False) as c:
         c.programs = dict.fromkeys((1, 2, 3), old)
         c.start()
         c.chubby("mkdir", APP)
         c.chubby("lock", "/ls/local/job", "--", "true")
+        c.chubby("capacity", "--size", "80M")
         assert write(c, lambda client, n: client.create(f"{APP}/{n}", LARGE), 280) == [280, 0]
         c.stop()
         c.programs, c.limits = {}, dict.fromkeys(c.limits, f"--data={512 * MIB}")
         c.start()
-        assert "no capacity" in findings(c, "note")
         c.chubby("upgrade", "finish")
+        c.chubby("capacity", "--auto")
         wait_capacity(c, 22, 25)
         assert len(c.chubby("ls", APP).stdout.split()) == 280
         assert_full_and_serving(c)

@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 import time
 
-from lib import cases, ports, processes, release
+from lib import cases, ports, processes
 from lib import zookeeper_wire as zk
 from lib.cases import case
 from lib.cell import CHUBBYD, Cell, wait_for
@@ -95,26 +95,6 @@ def roots():
             assert c.chubby("cat", "/ls/local/a/x").stdout == "of a"
             status, words = refusal(Gateway(c, "--zookeeper", a.address))
             assert status == 1 and f"cannot listen on {a.address}" in words, words
-
-
-@case
-def older_cell():
-    """a cell of an older release, or of its format, makes the gateway name the step that is left"""
-    older = os.path.join(release.built(), "daemon", "chubbyd")
-    with Cell(1, maker=older, web=False, started=False) as c:
-        c.programs[1] = older
-        c.start(1)
-        c.wait_master()
-        for program in older, CHUBBYD:
-            if program != older:
-                c.stop(1)
-                c.programs[1] = program
-                c.start()
-            status, words = refusal(Gateway(c))
-            assert status == 1 and "`chubby upgrade finish`" in words, (program, words)
-        c.chubby("upgrade", "finish")
-        with Gateway(c) as g, zk.Client(g.address) as client:
-            assert client.create("/a") == "/a"
 
 
 @case

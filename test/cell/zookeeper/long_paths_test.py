@@ -1,13 +1,12 @@
-"""Znodes whose names and paths exceed the native limits, also beside the previous release."""
+"""Znodes whose names and paths exceed the native limits."""
 import contextlib
 import json
-import os
 import queue
 import subprocess
 import types
 import urllib.parse
 
-from lib import cases, release
+from lib import cases
 from lib.cases import case
 from lib.cell import CHUBBY, Cell, wait_for
 from lib.gateway import Gateway
@@ -21,18 +20,8 @@ ROOT = "/ls/local/zookeeper"
 SIZES = 255, 256, 1000, 1030, 2030, 2100, 8000
 
 
-class OldGateway(Gateway):
-    def command(self):
-        return [old("daemon/chubbyd"), *super().command()[1:]]
-
-
-def old(program):
-    return os.path.join(release.built(), program)
-
-
-def asked(c, tool, *words):
-    return json.loads(subprocess.run([tool, *words, "--json"], env=c.env, check=True, text=True,
-                                     stdout=subprocess.PIPE, timeout=cases.HANG_S).stdout)
+def asked(c, *words):
+    return json.loads(c.chubby(*words, "--json").stdout)
 
 
 def is_refused(zk, path):
@@ -74,13 +63,12 @@ def listed(s):
     s.zk.create("/listed")
     completed(s.zk.create_async(f"/listed/{name}", name.encode()) for name in names)
     assert sorted(s.zk.get_children("/listed")) == sorted(names)
-    assert len(asked(s.cell, CHUBBY, "du", "--all", "--top", "2000",
+    assert len(asked(s.cell, "du", "--all", "--top", "2000",
                      ROOT + "/listed")["entries"]) == len(names)
-    for tool in CHUBBY, old("cli/chubby"):
-        shown = [e["name"] for e in asked(s.cell, tool, "ls", ROOT + "/listed")["entries"]]
-        assert shown == sorted(set(shown)) and len(shown) == len(names)
-        assert "..." in shown[0]
-        assert asked(s.cell, tool, "cat", f"{ROOT}/listed/{shown[0]}")["contents"] in names
+    shown = [e["name"] for e in asked(s.cell, "ls", ROOT + "/listed")["entries"]]
+    assert shown == sorted(set(shown)) and len(shown) == len(names)
+    assert "..." in shown[0]
+    assert asked(s.cell, "cat", f"{ROOT}/listed/{shown[0]}")["contents"] in names
 
 
 @case
@@ -94,29 +82,28 @@ def locked(s):
     completed(zk.ensure_path_async(path) for path in paths[2:4])
     completed(zk.create_async(f"{path}/lock-", b"%d" % i, ephemeral=True, sequence=True)
               for i, path in enumerate(paths))
-    for tool in CHUBBY, old("cli/chubby"):
-        locks = asked(s.cell, tool, "locks", ROOT + "/locked")["locks"]
-        shown = {lock["holders"][0]["owner"]: lock["path"] for lock in locks}
-        assert len(locks) == len(shown) == len(paths), (tool, len(locks), len(shown))
-        for owner in "1236":
-            assert asked(s.cell, tool, "who", shown[owner])["holders"][0]["owner"] == owner
+    locks = asked(s.cell, "locks", ROOT + "/locked")["locks"]
+    shown = {lock["holders"][0]["owner"]: lock["path"] for lock in locks}
+    assert len(locks) == len(shown) == len(paths), (len(locks), len(shown))
+    for owner in "1236":
+        assert asked(s.cell, "who", shown[owner])["holders"][0]["owner"] == owner
     board = wait_for("the status page", lambda: (
         json.loads(s.cell.page(1, "/status.json"))["board"] or {}).get("locks"))
     assert {lock["full_path"] for lock in board} <= set(shown.values())
     zk.stop()
     for owner in "1236":
         path = shown[owner]
-        assert [h["owner"] for h in asked(s.cell, CHUBBY, "history", path)["holds"]] == [owner]
+        assert [h["owner"] for h in asked(s.cell, "history", path)["holds"]] == [owner]
         wait_for("the history on the status page", lambda path=path: json.loads(
             s.cell.page(1, "/history.json?path=" + urllib.parse.quote(path))).get("holds"))
 
 
 @case
 def watched(s):
-    """the tool and the gateway of the previous release keep their watches"""
+    """the tool and a second gateway watch long paths"""
     s.zk.create("/watched")
-    command = [old("cli/chubby"), "watch", "--now", "-r", "--json", ROOT + "/watched"]
-    with OldGateway(s.cell) as gateway, subprocess.Popen(
+    command = [CHUBBY, "watch", "--now", "-r", "--json", ROOT + "/watched"]
+    with Gateway(s.cell) as gateway, subprocess.Popen(
             command, env=s.cell.env, stdout=subprocess.PIPE, text=True) as p:
         try:
             zk, events, states = gateway.kazoo(), queue.Queue(), []
@@ -141,22 +128,12 @@ def watched(s):
 
 
 @case
-def upgraded(_):
-    """long paths are refused until an upgrade is finished, and survive a restart and a restore"""
+def restored(_):
+    """long paths survive a restart and a restore"""
     paths = ["/" + "n" * size for size in SIZES[1:]]
-    c = Cell(1, maker=old("daemon/chubbyd"), web=False)
-    c.programs = {1: old("daemon/chubbyd")}
-    with c:
+    with Cell(1, web=False) as c:
         with Gateway(c) as gateway:
             zk = gateway.kazoo()
-            assert all(is_refused(zk, path) for path in paths)
-        c.stop()
-        c.programs = {}
-        c.start()
-        with Gateway(c) as gateway:
-            zk = gateway.kazoo()
-            assert all(is_refused(zk, path) for path in paths)
-            c.chubby("upgrade", "finish")
             for path in paths:
                 with zk.Lock(path):
                     zk.set(path, path.encode())

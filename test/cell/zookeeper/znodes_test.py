@@ -1,4 +1,4 @@
-"""What the tool, the libraries and earlier releases see of znodes and guests."""
+"""What the tool and the libraries see of znodes and guests."""
 import contextlib
 import json
 import os
@@ -6,7 +6,7 @@ import subprocess
 import sys
 import types
 
-from lib import cases, release
+from lib import cases
 from lib.cases import case
 from lib.cell import BUILD, CHUBBY, TOP, Cell, wait_for
 from lib.gateway import Gateway
@@ -139,15 +139,3 @@ def from_python(s):
     subprocess.run([sys.executable, "-B", "-c", PROGRAM], check=True, timeout=120, env=dict(
         s.cell.env, PYTHONPATH=os.path.join(TOP, "libchubby", "python"),
         CHUBBY_LIBRARY=os.path.join(BUILD, "libchubby", "libchubby.so")))
-
-
-@case
-def earlier_release(s):
-    """the tool of an earlier release lists and reads znodes, and lists guests"""
-    def old(*words):
-        return subprocess.run([os.path.join(release.built(), "cli", "chubby"), *words], check=True,
-                              env=s.cell.env, stdout=subprocess.PIPE, text=True, timeout=60).stdout
-    assert "zookeeper/" in old("ls", "/ls/local").split()
-    assert old("ls", APP).split() == ["large/", "member/"]
-    assert old("cat", APP) == "settings"
-    assert str(s.zk.client_id[0]) in old("sessions")

@@ -1,4 +1,4 @@
-"""The C library, Python and the tool share a local fenced file, also with those of 0.8.0.
+"""The C library, Python and the tool share a local fenced file, also with the previous release.
 
 A shim makes them take their steps for NFS. fence_nfs_test.py shows that these suffice on real NFS.
 """
@@ -12,12 +12,9 @@ import signal
 import subprocess
 import tempfile
 
-from lib import cases, processes
+import contention
+from lib import cases, processes, release
 from lib import cell as cells
-
-cases.OPTIONS.setdefault("release", "0.8.0")
-import contention  # noqa: E402
-from lib import release  # noqa: E402
 
 # Patterns, formats and the parser of temporary names must all take this name literally.
 ODD_NAME = ".a+b (é) [1]*%s{0}\\.part-1.state"
@@ -139,7 +136,7 @@ def fresh_names():
 
 @cases.nightly_case
 def earlier_release():
-    """the same holds together with the tool and the Python package of the earlier release"""
+    """the same holds together with the tool and the Python package of the previous release"""
     tool = f"{release.built()}/cli/chubby"
     with cells.Cell(replicas=1) as c:
         archive = subprocess.check_output([*release.GIT, "archive", release.COMMIT,
