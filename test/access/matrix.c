@@ -107,7 +107,6 @@ static void make_root(struct world *w)
 static void prepare(struct world *w)
 {
 	access_world(w);
-	cell_raise_format(w->cell, CELL_FORMAT);
 	make_node(w, "/ls/local/acl/owners", "spiffe://local/client/owner");
 	make_node(w, "/ls/local/acl/writers", "@owners\nspiffe://local/client/writer");
 	make_node(w, "/ls/local/acl/readers", "@writers\nspiffe://local/client/reader");

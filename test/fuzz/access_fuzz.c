@@ -95,7 +95,9 @@ static bool expected(const struct bytes files[FILES], struct bytes principal)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct cell_genesis g = {.cell_id_high = 1, .name = bytes_of_text("local")};
+	struct cell_genesis g = {.cell_id_high = 1,
+				 .name = bytes_of_text("local"),
+				 .format = CELL_FORMAT};
 	struct bytes rest = {data, size}, principal, files[FILES];
 	struct bytes acl[CELL_ACL_NAMES] = {bytes_of_text("a"), bytes_of_text("a"), BYTES_NONE};
 	struct access a = {.config = {.own_uid = 7}};

@@ -2,24 +2,13 @@
 
 #include <stdlib.h>
 
-static int set_up_format(void **state, uint32_t format)
+int set_up(void **state)
 {
 	struct world *w = *state = mem_zalloc(sizeof(*w));
 
 	access_world(w);
-	cell_raise_format(w->cell, format);
 	world_pass(w, 2 * MASTER_LEASE_DEFAULT_NS); /* The fixture's own sessions expire. */
 	return 0;
-}
-
-int set_up(void **state)
-{
-	return set_up_format(state, CELL_FORMAT);
-}
-
-int set_up_without_absence(void **state)
-{
-	return set_up_format(state, CELL_FORMAT_ABSENCE - 1);
 }
 
 int tear_down(void **state)

@@ -12,7 +12,6 @@
 #define STEP_NS (10 * NS_PER_MS)
 
 int set_up(void **state);
-int set_up_without_absence(void **state);
 int tear_down(void **state);
 struct request request_of(enum message_kind kind, const char *id);
 struct call_id start(struct world *w, enum message_kind kind, const char *id);

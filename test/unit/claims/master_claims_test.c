@@ -141,55 +141,6 @@ static void an_abandoned_call_does_not_get_a_full_life(void **state)
 	expect_end_after(w, CLAIM_WAIT_MS * NS_PER_MS, STEP_NS);
 }
 
-/* Queues three callers a second apart, whose calls all end before the first place expires. */
-static void abandon_three(struct world *w)
-{
-	static const char *const ids[] = {"a", "b", "c"};
-
-	done(w, MESSAGE_CLAIM, "holder");
-	for (int i = 0; i < 3; i++) {
-		start(w, MESSAGE_CLAIM, ids[i]);
-		run_for(w, NS_PER_S);
-	}
-	done(w, MESSAGE_UNCLAIM, "holder");
-	run_for(w, 7 * NS_PER_S);
-}
-
-static void abandoned_waiters_do_not_block_a_lock_in_turn(void **state)
-{
-	struct world *w = *state;
-	struct call_id live;
-
-	abandon_three(w);
-	live = start(w, MESSAGE_CLAIM, "live");
-	run_for(w, 2 * STEP_NS);
-	assert_int_equal(cell_claim_count(w->cell), 1);
-	expect(w, live, ERROR_OK);
-	assert_true(done(w, MESSAGE_CLAIM, "live")->claim.grant.present);
-}
-
-static void expect_not_skipped(struct world *w, const char *id, uint64_t remaining)
-{
-	abandon_three(w);
-	w->hold = true;
-	run_for(w, 2 * STEP_NS);
-	start(w, MESSAGE_CLAIM, id);
-	w->hold = false;
-	world_take(w);
-	assert_int_equal(cell_claim_count(w->cell), remaining);
-	done(w, MESSAGE_EXTEND, id);
-}
-
-static void a_holder_that_returns_is_not_skipped(void **state)
-{
-	expect_not_skipped(*state, "b", 2);
-}
-
-static void a_waiter_that_returns_is_not_skipped(void **state)
-{
-	expect_not_skipped(*state, "c", 1);
-}
-
 static void a_refused_extension_ends_the_held_call_but_not_the_wait(void **state)
 {
 	struct world *w = *state;
@@ -246,10 +197,6 @@ static void bad_requests_are_refused(void **state)
 	assert_int_equal(world_call(w, 0, &r)->error, ERROR_NOT_FOUND);
 	r.claim.path = bytes_of_text("/ls/local/acl/operate");
 	assert_int_equal(world_call(w, 0, &r)->error, ERROR_PERMISSION_DENIED);
-
-	world_free(w);
-	access_world(w);
-	expect(w, start(w, MESSAGE_CLAIM, "a"), ERROR_UNIMPLEMENTED);
 }
 
 static void only_the_owner_releases_even_without_the_right(void **state)
@@ -418,8 +365,6 @@ static void a_revocation_reports_an_extension_that_was_ahead_of_it(void **state)
 			11 * LIFE_NS);
 }
 
-#define TEST_FORMAT_8(f) cmocka_unit_test_setup_teardown(f, set_up_without_absence, tear_down)
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -432,9 +377,6 @@ int main(void)
 		TEST(entries_that_the_log_refuses_are_repeated),
 		TEST(a_waiter_keeps_its_place_and_collects_by_repeating),
 		TEST(an_abandoned_call_does_not_get_a_full_life),
-		TEST_FORMAT_8(abandoned_waiters_do_not_block_a_lock_in_turn),
-		TEST_FORMAT_8(a_holder_that_returns_is_not_skipped),
-		TEST_FORMAT_8(a_waiter_that_returns_is_not_skipped),
 		TEST(a_refused_extension_ends_the_held_call_but_not_the_wait),
 		TEST(held_calls_are_limited_and_always_end),
 		TEST(bad_requests_are_refused),

@@ -41,7 +41,7 @@ static void on_output(void *context, const struct master_output *out)
 
 int lines_setup(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 
 	w->at.wall_unix_ms = INT64_C(1800000000000);
 	w->context = mem_zalloc(sizeof(struct waiters));

@@ -3,12 +3,11 @@
 
 #include <stdlib.h>
 
-struct world *scene_new(uint32_t format)
+struct world *scene_new(void)
 {
 	struct world *w = mem_zalloc(sizeof(*w));
 
 	access_world(w);
-	cell_raise_format(w->cell, format);
 	make_node(w, PATH, "");
 	return w;
 }

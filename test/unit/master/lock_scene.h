@@ -13,7 +13,7 @@ struct client {
 	uint64_t number;
 };
 
-struct world *scene_new(uint32_t format);
+struct world *scene_new(void);
 /* Checks the invariants of the cell first. */
 void scene_free(struct world *w);
 struct client client_new(struct world *w, const char *principal);

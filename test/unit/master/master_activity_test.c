@@ -7,7 +7,7 @@
 
 static struct world *world_with_nodes(void)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 
 	make_node(w, SECOND, "");
 	make_node(w, QUEUE, NULL);

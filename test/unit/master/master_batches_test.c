@@ -24,7 +24,6 @@ static struct result apply_beside(struct world *w, struct entry e)
 static int setup(void **state)
 {
 	world_new(&world);
-	cell_raise_format(world.cell, CELL_FORMAT);
 	world_begin(&world);
 	*state = &world;
 	return 0;
@@ -228,22 +227,6 @@ static void a_backup_with_unfinished_work_is_restored(void **state)
 	assert_int_equal(cell_node_count(w->cell), 1 + MANY);
 }
 
-static void replicas_of_format_5_get_no_batches(void **state)
-{
-	struct world *w = *state;
-	struct request end = {.kind = MESSAGE_END_SESSION};
-
-	world_free(w);
-	world_new(w);
-	cell_raise_format(w->cell, CELL_FORMAT_BATCHES - 1);
-	world_begin(w);
-	end.session = session_with_many_locks(w);
-	w->hold = true;
-	world_send(w, STREAM, &end);
-	world_apply_next(w);
-	assert_true(w->log_count == 0 && cell_session_count(w->cell) == 0);
-}
-
 static void many_waits_for_one_ticket_are_answered_by_ticks(void **state)
 {
 	struct world *w = *state;
@@ -285,7 +268,6 @@ int main(void)
 		CASE(shared_waiters_get_one_token_in_batches),
 		CASE(a_deleted_node_is_gone_before_its_waiters),
 		CASE(a_backup_with_unfinished_work_is_restored),
-		CASE(replicas_of_format_5_get_no_batches),
 		CASE(many_waits_for_one_ticket_are_answered_by_ticks),
 	};
 

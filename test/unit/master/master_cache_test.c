@@ -122,7 +122,6 @@ static void assert_waits(struct scene *s, struct call_id call, int64_t ns)
 static void scene_begin_among(struct scene *s, uint32_t idle_sessions)
 {
 	world_new(&s->w);
-	cell_raise_format(s->w.cell, CELL_FORMAT);
 	world_begin(&s->w);
 	s->writer = world_session(&s->w, 0);
 	s->a = world_open(&s->w, s->writer, "/ls/local/a", 1);
@@ -376,7 +375,6 @@ static void a_log_that_went_back_may_lack_leases_and_names(void **state)
 	struct scene s;
 
 	world_new(&s.w);
-	cell_raise_format(s.w.cell, CELL_FORMAT);
 	world_begin(&s.w);
 	s.writer = world_session(&s.w, 0);
 	s.a = world_open(&s.w, s.writer, "/ls/local/a", 1);
@@ -420,7 +418,6 @@ static void terms_that_the_log_refuses_come_again(void **state)
 	struct world w;
 
 	world_new(&w);
-	cell_raise_format(w.cell, CELL_FORMAT);
 	world_begin(&w);
 	reader.session = world_session(&w, 0);
 	w.hold = true;
@@ -431,25 +428,6 @@ static void terms_that_the_log_refuses_come_again(void **state)
 	assert_null(world_answer(&w, reader.held));
 	world_pass(&w, NS_PER_S / 10);
 	assert_int_equal(go_on(&w, &reader)->reply.keep_alive.cache_ns, TERM);
-	world_free(&w);
-}
-
-static void an_unfinished_upgrade_caches_nothing(void **state)
-{
-	struct reader reader = {.reads = true};
-	struct revision before;
-	struct world w;
-
-	world_new(&w);
-	cell_raise_format(w.cell, CELL_FORMAT_CACHE - 1);
-	world_begin(&w);
-	reader.session = world_session(&w, 0);
-	(void)world_open(&w, reader.session, "/ls/local/a", 1);
-	before = cell_meta(w.cell)->revision;
-	assert_false(read_path(&w, &reader, "/ls/local/a"));
-	assert_false(read_path(&w, &reader, "/ls/local/none"));
-	keep_alive(&w, &reader);
-	assert_int_equal(cell_meta(w.cell)->revision.n, before.n);
 	world_free(&w);
 }
 
@@ -501,7 +479,6 @@ static void a_change_of_an_acl_drops_everything(void **state)
 	struct world w;
 
 	access_world(&w);
-	cell_raise_format(w.cell, CELL_FORMAT);
 	make_node(&w, "/ls/local/a", "text");
 	read.session = alive.session = session_of(&w, ADMINISTRATOR);
 	read.epoch = alive.epoch = cell_meta(w.cell)->epoch;
@@ -513,25 +490,6 @@ static void a_change_of_an_acl_drops_everything(void **state)
 	assert_int_equal(ask(&w, ADMINISTRATOR, &alive)->keep_alive.invalidation_count, 1);
 	assert_true(w.answers[w.answer_count - 1].invalidation.everything);
 	world_free(&w);
-}
-
-static void a_write_from_before_the_upgrade_bars_its_path(void **state)
-{
-	struct scene s;
-
-	world_new(&s.w);
-	cell_raise_format(s.w.cell, CELL_FORMAT_CACHE - 1);
-	world_begin(&s.w);
-	s.writer = world_session(&s.w, 0);
-	s.a = world_open(&s.w, s.writer, "/ls/local/a", 1);
-	s.reader = (struct reader){.session = world_session(&s.w, 0)};
-	s.w.hold = true;
-	(void)write_file(&s, s.a, 0);
-	cell_raise_format(s.w.cell, CELL_FORMAT);
-	assert_false(read_path(&s.w, &s.reader, "/ls/local/a"));
-	(void)world_apply_next(&s.w);
-	assert_true(read_path(&s.w, &s.reader, "/ls/local/a"));
-	world_free(&s.w);
 }
 
 /* The second master knows nothing of the entry, and the third one finds it in a later slot. */
@@ -623,7 +581,6 @@ static void the_right_to_create_is_checked_again_after_the_wait(void **state)
 	struct world w;
 
 	access_world(&w);
-	cell_raise_format(w.cell, CELL_FORMAT);
 	make_node(&w, "/ls/local/d", NULL);
 	make_node(&w, "/ls/local/acl/nobody", "");
 	set_acl(&w, "/ls/local/d", "", "", "");
@@ -789,12 +746,10 @@ int main(void)
 		cmocka_unit_test(a_log_that_went_back_may_lack_leases_and_names),
 		cmocka_unit_test(a_death_report_ends_the_wait_for_a_reader),
 		cmocka_unit_test(terms_that_the_log_refuses_come_again),
-		cmocka_unit_test(an_unfinished_upgrade_caches_nothing),
 		cmocka_unit_test(a_session_with_too_many_copies_loses_the_oldest),
 		cmocka_unit_test(changes_that_wait_have_a_limit),
 		cmocka_unit_test(a_change_of_an_acl_drops_everything),
 		cmocka_unit_test(the_right_to_create_is_checked_again_after_the_wait),
-		cmocka_unit_test(a_write_from_before_the_upgrade_bars_its_path),
 		cmocka_unit_test(an_operators_end_counts_only_in_its_epoch),
 		cmocka_unit_test(releases_that_wait_have_a_limit),
 		cmocka_unit_test(the_paths_of_copies_have_a_limit_in_bytes),

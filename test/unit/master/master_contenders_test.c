@@ -32,12 +32,11 @@ struct page {
 	struct bytes next;
 };
 
-static struct scene *scene_new(uint32_t format)
+static struct scene *scene_new(void)
 {
 	struct scene *s = mem_zalloc(sizeof(*s));
 
 	access_world(&s->w);
-	cell_raise_format(s->w.cell, format);
 	make_node(&s->w, PATH, "");
 	s->session = session_of(&s->w, USER);
 	return s;
@@ -176,7 +175,7 @@ static void a_mark_outlives_its_party(void **state)
 
 	(void)state;
 	for (size_t k = 0; k < sizeof(holders) / sizeof(holders[0]); k++) {
-		struct scene *s = scene_new(CELL_FORMAT);
+		struct scene *s = scene_new();
 		struct page first;
 
 		for (int i = 0; i < PARTIES; i++)
@@ -196,7 +195,7 @@ static void a_mark_outlives_its_party(void **state)
 /* Property: a mark of another size is refused, and any other one is only a place. */
 static void a_bad_mark_does_no_harm(void **state)
 {
-	struct scene *s = scene_new(CELL_FORMAT);
+	struct scene *s = scene_new();
 	uint8_t mark[WIRE_CONTENDERS_MARK_BYTES] = {0};
 
 	(void)state;
@@ -213,7 +212,7 @@ static void a_bad_mark_does_no_harm(void **state)
 /* Property: whoever may take a lock sees its queue, until that right is gone too. */
 static void a_writer_sees_the_queue(void **state)
 {
-	struct scene *s = scene_new(CELL_FORMAT);
+	struct scene *s = scene_new();
 
 	(void)state;
 	make_node(&s->w, "/ls/local/acl/users", USER "\n");
@@ -230,29 +229,10 @@ static void a_writer_sees_the_queue(void **state)
 	scene_free(s);
 }
 
-/* Property: a cell of an older format grants the lock, but stores no owner. */
-static void an_owner_needs_its_format(void **state)
-{
-	struct scene *s = scene_new(CELL_FORMAT_OWNERS - 1);
-	struct page p;
-
-	(void)state;
-	contend(s, 0, WIRE_LOCK_EXCLUSIVE);
-	contend(s, 1, WIRE_LOCK_EXCLUSIVE);
-	cell_raise_format(s->w.cell, CELL_FORMAT_OWNERS);
-	contend(s, 2, WIRE_LOCK_EXCLUSIVE);
-	page_read(s, MESSAGE_CONTENDERS, BYTES_NONE, &p);
-	assert_int_equal(p.count, 3);
-	assert_int_equal(p.owners[0], -1);
-	assert_int_equal(p.owners[1], -1);
-	assert_int_equal(p.owners[2], 2);
-	scene_free(s);
-}
-
 /* Property: a release that a multi undoes keeps its owner, and a waiter keeps its own as holder. */
 static void an_undone_release_keeps_the_owner(void **state)
 {
-	struct scene *s = scene_new(CELL_FORMAT);
+	struct scene *s = scene_new();
 	struct wire_multi_op ops[2] = {{.kind = MULTI_RELEASE}};
 	struct request r;
 
@@ -279,7 +259,6 @@ int main(void)
 		cmocka_unit_test(a_mark_outlives_its_party),
 		cmocka_unit_test(a_bad_mark_does_no_harm),
 		cmocka_unit_test(a_writer_sees_the_queue),
-		cmocka_unit_test(an_owner_needs_its_format),
 		cmocka_unit_test(an_undone_release_keeps_the_owner),
 	};
 

@@ -18,9 +18,9 @@ static void assert_reported(const struct reply *r, bool ended)
 	assert_int_equal(r->report_death.ended, ended);
 }
 
-static void check_takeover(uint32_t format, bool skips, enum wire_hold_end end)
+static void check_takeover(bool skips)
 {
-	struct world *w = scene_new(format);
+	struct world *w = scene_new();
 	struct client holder = client_new(w, USER), waiter = client_new(w, USER);
 	struct request r = {.kind = MESSAGE_ACQUIRE,
 			    .session = holder.session,
@@ -46,26 +46,20 @@ static void check_takeover(uint32_t format, bool skips, enum wire_hold_end end)
 	assert_int_equal(lock->holder_count, 1);
 	assert_int_equal(lock->holders[0].session.n, waiter.session.n);
 	r = (struct request){.kind = MESSAGE_HISTORY, .history.path = bytes_of_text(PATH)};
-	assert_int_equal(peek(w, USER, &r)->history.holds[1].end, end);
+	assert_int_equal(peek(w, USER, &r)->history.holds[1].end, WIRE_HOLD_DIED);
 	world_collect(w);
 	scene_free(w);
 }
 
 static void the_lock_delay_is_kept_unless_it_is_skipped(void **state)
 {
-	check_takeover(CELL_FORMAT, false, WIRE_HOLD_DIED);
-	check_takeover(CELL_FORMAT, true, WIRE_HOLD_DIED);
-}
-
-static void an_older_format_uses_older_reasons(void **state)
-{
-	check_takeover(CELL_FORMAT_DEATHS - 1, false, WIRE_HOLD_SESSION_EXPIRED);
-	check_takeover(CELL_FORMAT_DEATHS - 1, true, WIRE_HOLD_SESSION_CLOSED);
+	check_takeover(false);
+	check_takeover(true);
 }
 
 static void other_principals_and_cells_are_refused(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	struct request r = report_of(w, session_of(w, USER), false);
 
 	assert_int_equal(ask(w, ADMINISTRATOR, &r)->error, ERROR_PERMISSION_DENIED);
@@ -79,10 +73,9 @@ static void other_principals_and_cells_are_refused(void **state)
 	scene_free(w);
 }
 
-static void check_nonce(uint32_t format, uint64_t own, uint64_t reported, enum error error,
-			bool ends)
+static void check_nonce(uint64_t own, uint64_t reported, enum error error, bool ends)
 {
-	struct world *w = scene_new(format);
+	struct world *w = scene_new();
 	struct request r = {.kind = MESSAGE_CREATE_SESSION, .create_session.nonce = own};
 	const struct session_id session = ask(w, USER, &r)->create_session.session;
 
@@ -96,16 +89,15 @@ static void check_nonce(uint32_t format, uint64_t own, uint64_t reported, enum e
 
 static void a_report_must_repeat_the_stored_nonce(void **state)
 {
-	check_nonce(CELL_FORMAT, 7, 7, ERROR_OK, true);
-	check_nonce(CELL_FORMAT, 7, 8, ERROR_OK, false);
-	check_nonce(CELL_FORMAT, 7, 0, ERROR_INVALID_ARGUMENT, false);
-	check_nonce(CELL_FORMAT, 0, 7, ERROR_INVALID_ARGUMENT, false);
-	check_nonce(CELL_FORMAT_DEATHS - 1, 7, 7, ERROR_INVALID_ARGUMENT, false);
+	check_nonce(7, 7, ERROR_OK, true);
+	check_nonce(7, 8, ERROR_OK, false);
+	check_nonce(7, 0, ERROR_INVALID_ARGUMENT, false);
+	check_nonce(0, 7, ERROR_INVALID_ARGUMENT, false);
 }
 
 static void concurrent_reports_succeed_despite_a_full_log(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	struct request r = report_of(w, session_of(w, USER), false);
 	struct call_id first, second;
 
@@ -126,7 +118,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_lock_delay_is_kept_unless_it_is_skipped),
-		cmocka_unit_test(an_older_format_uses_older_reasons),
 		cmocka_unit_test(other_principals_and_cells_are_refused),
 		cmocka_unit_test(a_report_must_repeat_the_stored_nonce),
 		cmocka_unit_test(concurrent_reports_succeed_despite_a_full_log),

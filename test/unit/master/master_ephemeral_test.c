@@ -159,6 +159,17 @@ static void closes_are_not_lost(void **state)
 	world_free(&w);
 }
 
+/* Opens a directory, which its last close does not delete: that takes a further entry. */
+static struct bytes directory_opened(struct world *w, struct request *ret_next)
+{
+	struct request r = open_of(world_session(w, 1), 1, WIRE_CREATE_MAY);
+
+	r.open.kind = WIRE_NODE_DIRECTORY;
+	*ret_next = r;
+	ret_next->open.handle_number.n++;
+	return world_call(w, 0, &r)->open.handle;
+}
+
 /* Property: who opens while the last other handle closes has a node that stays. */
 static void open_during_the_last_close(void **state)
 {
@@ -171,9 +182,9 @@ static void open_during_the_last_close(void **state)
 
 		world_new(&w);
 		world_begin(&w);
-		r = open_of(world_session(&w, 1), 2, create);
+		old = directory_opened(&w, &r);
+		r.open.create = create;
 		get.session = r.session;
-		old = opened(&w, r.session, 1);
 		w.hold = true;
 		close_send(&w, r.session, old);
 		call = world_send(&w, 0, &r);
@@ -201,12 +212,40 @@ static void open_behind_the_reaping(void **state)
 
 		world_new(&w);
 		world_begin(&w);
-		r = open_of(world_session(&w, 1), 2, create);
-		old = opened(&w, r.session, 1);
+		old = directory_opened(&w, &r);
+		r.open.create = create;
 		w.hold = true;
 		close_send(&w, r.session, old);
 		world_apply_next(&w);
 		assert_int_equal(w.log_count, 1); /* the reaping */
+		call = world_send(&w, 0, &r);
+		w.hold = false;
+		world_take(&w);
+		a = world_answer(&w, call);
+		assert_int_equal(a->reply.error,
+				 create == WIRE_CREATE_MAY ? ERROR_OK : ERROR_NOT_FOUND);
+		assert_int_equal(is_there(&w), create == WIRE_CREATE_MAY);
+		assert_int_equal(a->reply.open.created, create == WIRE_CREATE_MAY);
+		world_free(&w);
+	}
+}
+
+/* Property: the same holds for a file, which its last close deletes in the same entry. */
+static void open_behind_the_last_close_of_a_file(void **state)
+{
+	for (enum wire_create create = WIRE_CREATE_NEVER; create <= WIRE_CREATE_MAY; create++) {
+		struct request r;
+		struct answer *a;
+		struct bytes old;
+		struct call_id call;
+		struct world w;
+
+		world_new(&w);
+		world_begin(&w);
+		r = open_of(world_session(&w, 1), 2, create);
+		old = opened(&w, r.session, 1);
+		w.hold = true;
+		close_send(&w, r.session, old);
 		call = world_send(&w, 0, &r);
 		w.hold = false;
 		world_take(&w);
@@ -252,6 +291,7 @@ int main(void)
 		cmocka_unit_test(closes_are_not_lost),
 		cmocka_unit_test(open_during_the_last_close),
 		cmocka_unit_test(open_behind_the_reaping),
+		cmocka_unit_test(open_behind_the_last_close_of_a_file),
 		cmocka_unit_test(refused_opens_keep_nothing),
 	};
 

@@ -207,7 +207,10 @@ void world_begin(struct world *w)
 void world_new_with(struct world *w, struct master_access access, uint32_t stretch_sessions)
 {
 	static const uint8_t name[] = "local";
-	struct cell_genesis g = {.cell_id_high = 1, .cell_id_low = 2, .name = {name, 5}};
+	struct cell_genesis g = {.cell_id_high = 1,
+				 .cell_id_low = 2,
+				 .name = {name, 5},
+				 .format = CELL_FORMAT};
 	struct master_config c = {
 		.self = {1},
 		.access = access,

@@ -145,10 +145,6 @@ static int setup(void **state)
 	s->w.context = s;
 	s->stream = 1;
 	s->gateway = session_of(&s->w, ADMINISTRATOR);
-	cell_raise_format(s->w.cell, CELL_FORMAT_ZNODES - 1);
-	EXPECT(UNIMPLEMENTED, open_root(s, "/ls/local/z", 1));
-	assert_non_null(strstr(s->w.answers[s->w.answer_count - 1].message, "upgrade finish"));
-	cell_raise_format(s->w.cell, CELL_FORMAT_ZNODES);
 	r = open_root(s, "/ls/local/z", 1);
 	EXPECT(OK, r);
 	memcpy(s->token, r->open.handle.data, r->open.handle.size);
@@ -637,11 +633,9 @@ static void a_close_is_answered_after_the_events_of_all_its_nodes(void **state)
 	while (world_answer(&s->w, sent) == NULL)
 		world_apply_next(&s->w);
 	assert_false(lives(s, &c));
-	/* This gateway has not said that the pushes arrive, so it is behind. */
-	EXPECT(UNAVAILABLE, &world_answer(&s->w, sent)->reply);
-	for (int i = 0; call(s, again)->error != ERROR_OK; i++)
-		assert_true(i < 10);
+	EXPECT(OK, &world_answer(&s->w, sent)->reply);
 	assert_int_equal(s->events[WIRE_EVENT_CHILD_REMOVED], GUEST_EPHEMERALS_MAX);
+	EXPECT(OK, call(s, again));
 	assert_int_equal(s->events[WIRE_EVENT_LOST], 0);
 }
 
@@ -736,7 +730,6 @@ static void the_largest_multi_loses_no_event(void **state)
 	struct request r = {0};
 	struct answer *a = NULL;
 
-	cell_raise_format(s->w.cell, CELL_FORMAT_PARTS);
 	write.path.size = (size_t)2 * 240;
 	for (uint32_t i = 0; i < ZNODE_LARGE_OPS_MAX; i++)
 		ops[i] = write;
@@ -784,9 +777,6 @@ static void a_restarted_master_reports_a_gap_only_if_znodes_changed(void **state
 	struct client c = client_new(s);
 	uint64_t before;
 
-	/* The format of the first election does not record where its epoch began. */
-	world_fail_over(&s->w);
-	watch_root(s);
 	change(s, &c, OP(CREATE, "/a"));
 	(void)client_new(s);
 	restart(s);
@@ -905,7 +895,6 @@ static void a_restored_cell_delays_an_ephemeral_node_anywhere_in_a_change(void *
 	enum { OPS = 4, NOWHERE = OPS };
 	struct scene *s = *state;
 
-	cell_raise_format(s->w.cell, CELL_FORMAT);
 	cell_restore_wait_begin(s->w.cell, 60000);
 	for (size_t parts = 0; parts <= 3; parts++) {
 		for (uint32_t place = 0; place <= NOWHERE; place++) {
@@ -935,7 +924,6 @@ static void a_restored_cell_delays_a_last_part_until_it_has_the_others(void **st
 	const struct bytes packed = {data, packed_ops_bytes(&op, 1)};
 	struct request first = change_of(&c, NULL, 0), last = change_of(&c, NULL, 0);
 
-	cell_raise_format(s->w.cell, CELL_FORMAT);
 	cell_restore_wait_begin(s->w.cell, 60000);
 	packed_ops_write(&op, 1, data);
 	first.change.part = packed_ops_part(packed, 0, packed.size - 1);

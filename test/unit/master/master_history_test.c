@@ -1,4 +1,4 @@
-/* The master's history and deadlocks: pages, rights, and what a cell of an older format says. */
+/* The master's history and deadlocks: pages and rights. */
 #include "lock_scene.h"
 
 #include <stdio.h>
@@ -16,7 +16,7 @@ static const struct reply *history(struct world *w, const char *principal, uint6
 
 static void pages_have_each_hold_once(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	struct client holder;
 	uint64_t before = 0, token = UINT64_MAX;
 	uint32_t count = 0;
@@ -44,7 +44,7 @@ static void pages_have_each_hold_once(void **state)
 
 static void a_user_sees_no_hold_of_an_earlier_node(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	const struct wire_multi_op op = {.kind = WIRE_MULTI_DELETE, .path = bytes_of_text(PATH)};
 	struct request r = {.kind = MESSAGE_MULTI, .multi = {1, &op}};
 
@@ -84,7 +84,7 @@ static void hold_ephemeral(struct world *w, const char *acl)
 
 static void a_user_sees_earlier_ephemeral_nodes_unless_they_were_private(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	const struct wire_multi_op op = {.kind = WIRE_MULTI_DELETE, .path = bytes_of_text(PATH)};
 	struct request r = {.kind = MESSAGE_MULTI, .multi = {1, &op}};
 	int64_t public_unix_ms;
@@ -112,7 +112,7 @@ static void a_user_sees_earlier_ephemeral_nodes_unless_they_were_private(void **
 
 static void a_revocation_keeps_its_reason_when_it_is_proposed_again(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	struct client holder = client_new(w, USER);
 	struct request r = {.kind = MESSAGE_REVOKE_LOCK,
 			    .principal = bytes_of_text(ADMINISTRATOR),
@@ -134,7 +134,7 @@ static void a_revocation_keeps_its_reason_when_it_is_proposed_again(void **state
 /* An operator revokes a lock with the most holders again and again, while the log takes nothing. */
 static void the_reasons_of_many_revocations_fit_into_the_output(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	struct entry e = {
 		.kind = ENTRY_ACQUIRE,
 		.session = session_of(w, USER),
@@ -174,7 +174,7 @@ static void the_reasons_of_many_revocations_fit_into_the_output(void **state)
 
 static void an_idle_cell_forgets_too(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	struct request r = {.kind = MESSAGE_SET_HISTORY_LIMITS};
 
 	r.set_history_limits.limits.age_ms = HISTORY_AGE_MIN_MS - 1;
@@ -192,7 +192,7 @@ static void an_idle_cell_forgets_too(void **state)
 /* No time passes here. However many requests there are, the master has one batch under way. */
 static void an_erasure_goes_on_at_once_and_says_when_it_is_over(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	struct request r = {.kind = MESSAGE_SET_HISTORY_LIMITS,
 			    .principal = bytes_of_text(ADMINISTRATOR),
 			    .set_history_limits.has_holds = true};
@@ -229,26 +229,9 @@ static void an_erasure_goes_on_at_once_and_says_when_it_is_over(void **state)
 	scene_free(w);
 }
 
-static void an_older_format_says_what_to_do(void **state)
-{
-	struct world *w = scene_new(CELL_FORMAT_HISTORY - 1);
-	struct client c = client_new(w, USER);
-	struct request inner = {.kind = MESSAGE_CREATE_SESSION, .create_session.within = c.session};
-
-	assert_int_equal(take(w, &c, PATH, true)->error, ERROR_UNIMPLEMENTED);
-	assert_int_equal(
-		ask(w, ADMINISTRATOR, &(struct request){.kind = MESSAGE_SET_HISTORY_LIMITS})->error,
-		ERROR_UNIMPLEMENTED);
-	assert_int_equal(
-		cell_session(w->cell, ask(w, USER, &inner)->create_session.session)->within.n, 0);
-	assert_int_equal(history(w, USER, 0, 0)->error, ERROR_UNIMPLEMENTED);
-	world_collect(w);
-	scene_free(w);
-}
-
 static void a_refusal_names_no_lock_that_the_caller_may_not_see(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	struct client user = client_new(w, USER), first = client_new(w, ADMINISTRATOR),
 		      second = client_new(w, ADMINISTRATOR);
 	struct request r = {.kind = MESSAGE_ACQUIRE,
@@ -299,7 +282,6 @@ int main(void)
 		cmocka_unit_test(the_reasons_of_many_revocations_fit_into_the_output),
 		cmocka_unit_test(an_idle_cell_forgets_too),
 		cmocka_unit_test(an_erasure_goes_on_at_once_and_says_when_it_is_over),
-		cmocka_unit_test(an_older_format_says_what_to_do),
 		cmocka_unit_test(a_refusal_names_no_lock_that_the_caller_may_not_see),
 	};
 

@@ -36,7 +36,7 @@ static void the_index_lists_a_directory_and_nothing_beside_it(void **state)
 {
 	static const char *const paths[] = {"/ls/local/d",   "/ls/local/d/y", "/ls/local/d/x",
 					    "/ls/local/d.b", "/ls/local/dz",  "/ls/local/a"};
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	struct client c = client_new(w, ADMINISTRATOR);
 	char letters[8];
 
@@ -112,7 +112,7 @@ static uint32_t pages_of_a_user(struct world *w, const char *path, uint32_t expe
 
 static void free_locks_cost_a_user_no_page(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 
 	make_locks(w, "/ls/local/some", 300, true);
 	make_locks(w, "/ls/local/free", MANY, false);
@@ -125,7 +125,7 @@ static void free_locks_cost_a_user_no_page(void **state)
 
 static void a_user_gets_each_of_many_locks_once(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 
 	make_locks(w, "/ls/local/some", 300, true);
 	make_locks(w, "/ls/local/many", MANY, true);
@@ -138,7 +138,7 @@ static void a_user_gets_each_of_many_locks_once(void **state)
 
 static void a_user_gets_no_hidden_lock(void **state)
 {
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 
 	make_locks(w, "/ls/local/d", 3, true);
 	make_node(w, "/ls/local/acl/few", ADMINISTRATOR);
@@ -152,7 +152,7 @@ static void the_end_of_a_page_tells_nothing_of_a_hidden_lock(void **state)
 {
 	struct request r = {.kind = MESSAGE_LIST_LOCKS,
 			    .list_locks = {.path = bytes_of_text("/ls/local/d"), .limit = 1}};
-	struct world *w = scene_new(CELL_FORMAT);
+	struct world *w = scene_new();
 	struct client c = client_new(w, ADMINISTRATOR);
 	uint64_t while_free;
 

@@ -284,9 +284,9 @@ static void nobody_gets_a_deleted_lock(void **state)
 	world_free(&c.w);
 }
 
-/* Property: nothing that older replicas cannot read is proposed before the format is raised. Then a
- * repeat gets the first number again, also from another master, and makes no second node. */
-static void numbered_nodes_need_their_format(void **state)
+/* Property: a repeat gets the first number again, also from another master, and makes no second
+ * node. */
+static void a_repeat_keeps_its_number(void **state)
 {
 	struct scene c;
 	struct wire_multi_op op = {.kind = WIRE_MULTI_CREATE_NUMBERED,
@@ -296,16 +296,6 @@ static void numbered_nodes_need_their_format(void **state)
 	(void)state;
 	scene_begin(&c);
 	revision = cell_meta(c.w.cell)->revision.n;
-	for (; op.kind <= WIRE_MULTI_CREATE_EPHEMERAL_NUMBERED; op.kind++) {
-		struct answer *a = multi(&c, 1, 1, &op);
-
-		assert_int_equal(a->reply.error, ERROR_UNIMPLEMENTED);
-		assert_non_null(strstr(a->message, "chubby upgrade finish"));
-	}
-	assert_int_equal(cell_meta(c.w.cell)->revision.n, revision);
-
-	cell_raise_format(c.w.cell, CELL_FORMAT);
-	op.kind = WIRE_MULTI_CREATE_NUMBERED;
 	number = multi(&c, 1, 1, &op)->reply.multi.first_number;
 	assert_true(number > revision);
 	nodes = cell_node_count(c.w.cell);
@@ -328,7 +318,6 @@ static void an_ephemeral_node_keeps_its_session(void **state)
 	(void)state;
 	world_new(&c.w);
 	world_begin(&c.w);
-	cell_raise_format(c.w.cell, CELL_FORMAT);
 	client.session = c.s = world_session(&c.w, 1);
 	assert_int_equal(multi(&c, 1, 1, &op)->reply.error, ERROR_OK);
 	world_pass_with(&c.w, &client, 2 * MASTER_IDLE_NS);
@@ -349,7 +338,7 @@ int main(void)
 		cmocka_unit_test(repeat_after_failover),
 		cmocka_unit_test(repeat_of_what_was_lost),
 		cmocka_unit_test(nobody_gets_a_deleted_lock),
-		cmocka_unit_test(numbered_nodes_need_their_format),
+		cmocka_unit_test(a_repeat_keeps_its_number),
 		cmocka_unit_test(an_ephemeral_node_keeps_its_session),
 	};
 

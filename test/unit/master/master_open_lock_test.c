@@ -6,24 +6,13 @@
 static struct world w;
 static struct session_id a, b;
 
-static int cell_begin(uint32_t format)
+static int new_cell(void **state)
 {
 	world_new(&w);
-	cell_raise_format(w.cell, format);
 	world_begin(&w);
 	a = world_session(&w, 1);
 	b = world_session(&w, 2);
 	return 0;
-}
-
-static int new_cell(void **state)
-{
-	return cell_begin(CELL_FORMAT);
-}
-
-static int old_cell(void **state)
-{
-	return cell_begin(CELL_FORMAT_OPEN_LOCK - 1);
 }
 
 static int cell_end(void **state)
@@ -202,18 +191,6 @@ static void refusal_beside_copy(void **state)
 	assert_int_equal(world_call(&w, 0, &r)->error, ERROR_IS_DIRECTORY);
 }
 
-/* Property: before the upgrade is finished, the request only opens, and the log has nothing new. */
-static void earlier_format(void **state)
-{
-	const uint64_t before = revision();
-	const struct reply *opened = lock(a, 1);
-
-	assert_false(opened->open.grant.present || opened->open.ticket != 0);
-	unlock(a, opened);
-	assert_null(node());
-	assert_int_equal(revision(), before + 3);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -225,7 +202,6 @@ int main(void)
 		cmocka_unit_test_setup_teardown(persistent_node, new_cell, cell_end),
 		cmocka_unit_test_setup_teardown(unchecked_acl, new_cell, cell_end),
 		cmocka_unit_test_setup_teardown(refusal_beside_copy, new_cell, cell_end),
-		cmocka_unit_test_setup_teardown(earlier_format, old_cell, cell_end),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

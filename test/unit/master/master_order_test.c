@@ -8,10 +8,9 @@ struct scene {
 	struct bytes file, lock;
 };
 
-static void scene_begin(struct scene *s, uint32_t format)
+static void scene_begin(struct scene *s)
 {
 	world_new(&s->w);
-	cell_raise_format(s->w.cell, format);
 	world_begin(&s->w);
 	s->session = world_session(&s->w, 1);
 	s->file = world_open(&s->w, s->session, "/ls/local/file", 1);
@@ -55,7 +54,7 @@ static void a_request_behind_a_missing_one_is_refused(void **state)
 {
 	struct scene s;
 
-	scene_begin(&s, CELL_FORMAT);
+	scene_begin(&s);
 	(void)change(&s, MESSAGE_SET_CONTENTS, 2, 0);
 	assert_int_equal(result_of(&s, change(&s, MESSAGE_RELEASE, 4, 3)), ERROR_UNAVAILABLE);
 	assert_int_equal(result_of(&s, change(&s, MESSAGE_CLOSE, 0, 4)), ERROR_UNAVAILABLE);
@@ -68,7 +67,7 @@ static void a_request_behind_a_refusal_that_may_not_last_is_refused(void **state
 {
 	struct scene s;
 
-	scene_begin(&s, CELL_FORMAT);
+	scene_begin(&s);
 	assert_int_equal(result_of(&s, change(&s, MESSAGE_SET_ACL, 2, 0)), ERROR_PERMISSION_DENIED);
 	assert_int_equal(result_of(&s, change(&s, MESSAGE_RELEASE, 3, 2)), ERROR_UNAVAILABLE);
 	assert_int_equal(result_of(&s, change(&s, MESSAGE_RELEASE, 3, 0)), ERROR_OK);
@@ -84,7 +83,7 @@ static void an_entry_behind_one_that_the_log_refuses_changes_nothing(void **stat
 		struct call_id write, end;
 		struct scene s;
 
-		scene_begin(&s, CELL_FORMAT);
+		scene_begin(&s);
 		write = change(&s, MESSAGE_SET_CONTENTS, 2, 0);
 		/* This one needs no entry, so the next entry has to name the write. */
 		(void)change(&s, MESSAGE_OPEN, 3, 2);
@@ -101,20 +100,18 @@ static void an_entry_behind_one_that_the_log_refuses_changes_nothing(void **stat
 	}
 }
 
-/* Older replicas cannot read the field, and older clients expect no such refusal. */
-static void entries_name_nothing_in_older_cells_or_for_older_clients(void **state)
+/* A client that does not ask for ordering expects no such refusal. */
+static void entries_name_nothing_unless_the_client_does(void **state)
 {
-	for (int is_new_cell = 0; is_new_cell < 2; is_new_cell++) {
-		struct call_id release;
-		struct scene s;
+	struct call_id release;
+	struct scene s;
 
-		scene_begin(&s, is_new_cell ? CELL_FORMAT : CELL_FORMAT_ORDER - 1);
-		(void)change(&s, MESSAGE_SET_CONTENTS, 2, 0);
-		release = change(&s, MESSAGE_RELEASE, 3, is_new_cell ? 0 : 2);
-		world_refuse_next(&s.w, ERROR_RESOURCE_EXHAUSTED);
-		assert_int_equal(result_of(&s, release), ERROR_OK);
-		world_free(&s.w);
-	}
+	scene_begin(&s);
+	(void)change(&s, MESSAGE_SET_CONTENTS, 2, 0);
+	release = change(&s, MESSAGE_RELEASE, 3, 0);
+	world_refuse_next(&s.w, ERROR_RESOURCE_EXHAUSTED);
+	assert_int_equal(result_of(&s, release), ERROR_OK);
+	world_free(&s.w);
 }
 
 /* A client may give up after RESOURCE_EXHAUSTED, and tells its caller that nothing happened. */
@@ -123,7 +120,7 @@ static void a_repetition_of_an_undecided_change_is_not_refused_for_room(void **s
 	struct call_id again;
 	struct scene s;
 
-	scene_begin(&s, CELL_FORMAT);
+	scene_begin(&s);
 	(void)change(&s, MESSAGE_SET_CONTENTS, 2, 0);
 	again = change(&s, MESSAGE_SET_CONTENTS, 2, 0);
 	(void)world_apply_next(&s.w);
@@ -140,7 +137,7 @@ int main(void)
 		cmocka_unit_test(a_request_behind_a_refusal_that_may_not_last_is_refused),
 		cmocka_unit_test(an_entry_behind_one_that_the_log_refuses_changes_nothing),
 		cmocka_unit_test(a_repetition_of_an_undecided_change_is_not_refused_for_room),
-		cmocka_unit_test(entries_name_nothing_in_older_cells_or_for_older_clients),
+		cmocka_unit_test(entries_name_nothing_unless_the_client_does),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

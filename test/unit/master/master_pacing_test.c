@@ -15,7 +15,6 @@ struct scene {
 static void scene_begin(struct scene *s)
 {
 	world_new(&s->w);
-	cell_raise_format(s->w.cell, CELL_FORMAT);
 	world_begin(&s->w);
 	for (uint32_t i = 0; i < WRITERS; i++) {
 		s->sessions[i] = world_session(&s->w, i + 1);

@@ -42,10 +42,9 @@ static void make_unused_lock(void)
 	lock_and_release();
 }
 
-static void cell_begin(uint32_t format)
+static void cell_begin(void)
 {
 	world_new(&w);
-	cell_raise_format(w.cell, format);
 	world_begin(&w);
 	s = world_session(&w, 1);
 	number = 0;
@@ -148,7 +147,7 @@ static void guards_hold_when_the_entry_is_applied(void **state)
 		struct call_id call;
 		struct bytes handle;
 
-		cell_begin(CELL_FORMAT);
+		cell_begin();
 		w.hold = true;
 		call = send_prune(false);
 		cases[i].happen();
@@ -156,7 +155,7 @@ static void guards_hold_when_the_entry_is_applied(void **state)
 		expect(send_prune(false), cases[i].later);
 		cell_end();
 
-		cell_begin(CELL_FORMAT);
+		cell_begin();
 		handle = finish(send_open())->open.handle;
 		w.hold = true;
 		call = send_delete(handle, ++number);
@@ -172,7 +171,7 @@ static void no_open_gets_a_handle_of_a_pruned_node(void **state)
 	struct call_id prune, open;
 	struct bytes handle;
 
-	cell_begin(CELL_FORMAT);
+	cell_begin();
 	w.hold = true;
 	prune = send_prune(false);
 	assert_int_equal(finish(send_open())->error, ERROR_UNAVAILABLE);
@@ -191,7 +190,7 @@ static void no_open_gets_a_handle_of_a_pruned_node(void **state)
 
 static void a_refused_entry_blocks_no_open(void **state)
 {
-	cell_begin(CELL_FORMAT);
+	cell_begin();
 	w.hold = true;
 	send_prune(false);
 	world_refuse_next(&w, ERROR_RESOURCE_EXHAUSTED);
@@ -201,7 +200,7 @@ static void a_refused_entry_blocks_no_open(void **state)
 
 static void a_new_master_assumes_handles_of_older_sessions(void **state)
 {
-	cell_begin(CELL_FORMAT);
+	cell_begin();
 	send_open();
 	world_fail_over(&w);
 	expect(send_prune(false), PRUNE_MAYBE_OPEN);
@@ -220,7 +219,7 @@ static void a_delete_ignores_only_its_own_handle_and_counts_once(void **state)
 	struct request both = {.kind = MESSAGE_DELETE};
 	struct bytes own, other;
 
-	cell_begin(CELL_FORMAT);
+	cell_begin();
 	own = finish(send_open())->open.handle;
 	other = finish(send_open())->open.handle;
 	assert_int_equal(finish(send_delete(own, ++number))->error, ERROR_GUARD_FAILED);
@@ -236,20 +235,6 @@ static void a_delete_ignores_only_its_own_handle_and_counts_once(void **state)
 	cell_end();
 }
 
-static void an_older_cell_deletes_nothing(void **state)
-{
-	struct bytes handle;
-
-	cell_begin(CELL_FORMAT_PRUNE - 1);
-	assert_int_equal(finish(send_prune(false))->error, ERROR_UNIMPLEMENTED);
-	handle = finish(send_open())->open.handle;
-	assert_int_equal(finish(send_delete(handle, ++number))->error, ERROR_UNIMPLEMENTED);
-	/* This is what a replica sees that does not know the field. */
-	assert_int_equal(finish(send_delete(BYTES_NONE, ++number))->error, ERROR_HANDLE_INVALID);
-	assert_non_null(node());
-	cell_end();
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -258,7 +243,6 @@ int main(void)
 		cmocka_unit_test(a_refused_entry_blocks_no_open),
 		cmocka_unit_test(a_new_master_assumes_handles_of_older_sessions),
 		cmocka_unit_test(a_delete_ignores_only_its_own_handle_and_counts_once),
-		cmocka_unit_test(an_older_cell_deletes_nothing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -146,7 +146,6 @@ static void a_skipped_revision_is_lost(void **state)
 
 	(void)state;
 	scene_begin(&s, true);
-	cell_raise_format(s.w.cell, CELL_FORMAT);
 	change(&s, MULTI_CREATE, "/ls/local/a", 1);
 	first = revision(&s);
 	for (uint32_t i = 1; i <= CHANGES_GAPS_MAX + 1; i++) {
