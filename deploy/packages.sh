@@ -42,7 +42,7 @@ PACKAGES_TEST=(
 # Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
 command -v npm >/dev/null || PACKAGES_TEST+=(npm)
 command -v javac >/dev/null || PACKAGES_TEST+=(default-jdk-headless)
-# What `test/run --release` needs besides, for other processors.
+# What `test/run --soak` needs besides, for other processors.
 # shellcheck disable=SC2034
 PACKAGES_CROSS=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user-static)
 # Looks at the status page, and tests alert rules. To be installed unstarted: one is a server.
@@ -66,7 +66,7 @@ PACKAGES_ZOOKEEPER=(
 	zookeeper zookeeper-bin libzookeeper-mt-dev
 	python3-kazoo python3-pure-sasl python3-pytest python3-objgraph python3-mock patroni
 )
-# A real server with a client of its own, for `test/run --release`. Debian 13 does not have it.
+# A real server with a client of its own, for `test/run --soak`. Debian 13 does not have it.
 # shellcheck disable=SC2034
 PACKAGES_CLICKHOUSE=()
 ! grep -qs '^12\.' /etc/debian_version || PACKAGES_CLICKHOUSE+=(clickhouse-server)
@@ -74,7 +74,7 @@ PACKAGES_CLICKHOUSE=()
 # test/java/packaging_test.py also uses etcd.
 # shellcheck disable=SC2034
 PACKAGES_KUBERNETES=(etcd-server busybox python3-yaml python3-cryptography)
-# What containerd and Podman of test/kubernetes/tools need, for `test/run --release`. To be
+# What containerd and Podman of test/kubernetes/tools need, for `test/run --soak`. To be
 # installed unstarted. uidmap and skopeo bring Podman's libraries.
 # shellcheck disable=SC2034
 PACKAGES_CONTAINERS=(

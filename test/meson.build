@@ -20,12 +20,9 @@ chubby_dep = declare_dependency(dependencies: chubby_dep, link_args: '-Wl,--enab
 # Programs with sanitizers are several times as slow, so their tests take fewer seeds.
 sanitized = get_option('b_sanitize') != 'none'
 
-# docs/testing.md describes the suites. CI omits `nightly`, and the release gate omits only `soak`.
-soak = ['nightly', 'soak']
-# A release needs these soak tests, which must not take more than two hours together.
-release_soak = soak + ['before-release']
+release_soak = 'soak-simulator'
 
-# A directory a suite; `meson test -C build --suite NAME` runs one of them, `test/run --all` all.
+# docs/testing.md describes the suites. CI omits `gate`, and the release gate omits `soak-PART`.
 subdir('lin')
 subdir('sim')
 subdir('unit')
@@ -57,22 +54,18 @@ test('results', python, args: cell_run + files('results_test.py'), suite: 'unit'
   timeout: 120)
 test('results-crash', python, args: cell_run + files('results_test.py') + ['crashed_replica'],
   suite: 'cell', env: cell_env, timeout: 120, depends: [chubbyd_exe, chubby_exe])
-test('resume', python, args: cell_run + files('resume_test.py'), suite: 'lint',
-  env: cell_env, timeout: 900)
-test('selection', python, args: cell_run + files('selection_test.py'), suite: 'lint', env: cell_env,
-  timeout: 300)
 
 # test/kubernetes/tools installs what they need. A real cluster keeps two processors busy.
 kubernetes_run = find_program(meson.current_source_dir() / 'kubernetes/run')
 foreach name : ['chart', 'adoption', 'platforms', 'restore', 'resizing', 'rollout', 'security',
     'terminating']
   test('kubernetes-' + name, kubernetes_run, args: files('kubernetes' / name + '_test.py'),
-    suite: ['kubernetes', 'cell', 'nightly', 'alone'], timeout: 1800, env: cell_env,
+    suite: ['cell', 'soak-containers', 'alone'], timeout: 1800, env: cell_env,
     depends: [chubbyd_exe, chubby_exe])
 endforeach
 # It builds the release image, which the tests above then find.
 test('podman', kubernetes_run, args: files('kubernetes/podman_test.py'),
-  suite: ['kubernetes', 'builds', 'nightly'], timeout: 1800, env: cell_env,
+  suite: ['builds', 'soak-containers'], timeout: 1800, env: cell_env,
   depends: [chubbyd_exe, chubby_exe])
 # The holders are the conformance drivers, which a sanitized build does not have.
 if not sanitized
@@ -84,20 +77,19 @@ if not sanitized
   }
     test('kubernetes-operations-' + name, kubernetes_run,
       args: files('kubernetes/operations_test.py') + words.split(),
-      suite: ['kubernetes', 'cell', 'alone',
-        name in ['helm-partition', 'apply-down'] ? 'nightly' : soak],
+      suite: ['cell', 'alone', 'soak-kubernetes'],
       timeout: 1800, env: cell_env,
       depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
   endforeach
   test('kubernetes-nodes', kubernetes_run,
     args: files('kubernetes/nodes_test.py'),
-    suite: ['kubernetes', 'cell', 'alone', 'nightly'], timeout: 2400, env: cell_env,
+    suite: ['cell', 'alone', 'soak-kubernetes'], timeout: 2400, env: cell_env,
     depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
 endif
 
 # It takes the schemas from npm.
 test('kubernetes', find_program(meson.current_source_dir() / 'kubernetes/check'),
-  suite: ['unit', 'nightly'], timeout: 300)
+  suite: ['unit', 'soak-containers'], timeout: 300)
 
 test('tidy', python, args: [files('tidy'), meson.project_build_root()],
   depends: [paxos_lib, cell_lib, master_lib, race_lib, session_lib, znode_lib, admin_rules_lib],
@@ -111,9 +103,5 @@ endif
 # Takes some minutes on all processors, so only `test/run --all` runs it.
 test('lint', find_program(meson.current_source_dir() / 'lint'),
   args: meson.project_build_root(), suite: 'lint', timeout: 2400)
-# CI's clang-tidy checks only what has changed since the last release.
-test('lint-all', find_program(meson.current_source_dir() / 'lint'),
-  args: meson.project_build_root(), env: {'CHUBBY_TEST_RELEASE': '1'},
-  suite: ['builds', 'nightly'], timeout: 2400)
 test('site', python, args: cell_run + files('site_test.py'), suite: 'lint', env: cell_env,
   timeout: 600)

@@ -20,18 +20,15 @@ def outcome(source, ci="", command="report", result=""):
             f.write(HEAD + source)
         r = subprocess.run([sys.executable, f"{TOP}/test/cell/run", f.name], capture_output=True,
                            text=True, env=env, check=False)
-        run = "1-ci" if ci else "1"
         os.makedirs(f"{room}/build/meson-logs")
-        with open(f"{room}/build/meson-logs/run.abc.default.{run}.cells-timed.json", "w",
+        with open(f"{room}/build/meson-logs/run.1.cells-timed.json", "w",
                   encoding="utf-8") as f:
             json.dump({"name": "chubby:cell / some", "command": [], "returncode": r.returncode,
                        "result": result or ("FAIL" if r.returncode else "OK"),
                        "starttime": 1, "duration": 1, "stdout": r.stdout, "stderr": r.stderr}, f)
         r = subprocess.run(
-            [sys.executable, f"{TOP}/test/results", "--commit", "abc", "--mode", "default",
-             "--run", run, command],
-            input="test default build: some\n", capture_output=True, text=True, cwd=room,
-            check=False)
+            [sys.executable, f"{TOP}/test/results", "1", command, "cells"], env=env,
+            input="test build: some\n", capture_output=True, text=True, cwd=room, check=False)
     return r.returncode, r.stdout
 
 

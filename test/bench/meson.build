@@ -26,7 +26,7 @@ bench_session_costs = executable('session_costs', 'session_costs.c', dependencie
 
 # A distant cell keeps its locks, and replaces a killed master in time.
 test('distance-long', find_program('distance'), args: ['--check', '160', '500'],
-  suite: ['cell', 'nightly'],
+  suite: ['cell', 'soak-network'],
   timeout: 900, is_parallel: false, env: {'CHUBBY_BUILD': meson.project_build_root()},
   depends: [chubbyd_exe, chubby_exe])
 

@@ -8,7 +8,7 @@ chaos_needs = [chaos_shim, cell_programs['storm'], cell_programs['cache_storm'],
 test('chaos', find_program('run'), args: ['--minutes', '1', '--seed', '1', '--need-world'],
   suite: 'chaos', timeout: 400, is_parallel: false, env: cell_env, depends: chaos_needs)
 test('chaos-long', find_program('run'), args: ['--minutes', '10', '--need-world'],
-  suite: ['chaos', release_soak], timeout: 1200, is_parallel: false, env: cell_env,
+  suite: ['chaos', 'soak-consensus'], timeout: 1200, is_parallel: false, env: cell_env,
   depends: chaos_needs)
 # A replica that waits for its failed disk.
 test('disk', python, args: cell_run + files('disk_test.py'), suite: 'cell', timeout: 200,

@@ -29,7 +29,7 @@ foreach client, needs : conformance_clients
   needs += cell_programs['stall_shim']
   words = [cell_run, files('conformance_test.py'), '--client', client]
   test('conformance-' + client, python, timeout: 900, priority: 200, env: cell_env,
-    suite: client.endswith('-example') ? ['cell', 'nightly'] : 'cell',
+    suite: client.endswith('-example') ? ['cell', 'soak-clients'] : 'cell',
     args: words + (client.endswith('-example') ? example_cases : [])
       + (client == 'java' ? java_cases : []),
     depends: [chubbyd_exe, chubby_exe, needs])
@@ -37,7 +37,9 @@ foreach client, needs : conformance_clients
     is_costly = client == 'java' and tls == '1'
     test('conformance-' + client + '-' + name, python, is_parallel: not is_costly,
       args: words + ['--tls', tls] + (is_costly ? fewer_at_once : []),
-      suite: ['cell', 'nightly'], timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
+      suite: ['cell', tls == '1' and not client.endswith('-example') ? 'gate' : 'soak-clients',
+        is_costly ? ['alone'] : []],
+      timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
       depends: [chubbyd_exe, chubby_exe, needs])
   endforeach
 endforeach
@@ -46,15 +48,15 @@ foreach client : ['c', 'python', 'java', 'go']
   words = [cell_run, files('lifecycle_test.py'), '--client', client]
   needs = [chubbyd_exe, chubby_exe, conformance_clients[client]]
   test('conformance-' + client + '-lifecycle', python, args: words, timeout: 900,
-    suite: client == 'java' ? ['cell', 'nightly'] : 'cell', priority: 140, env: cell_env, depends: needs)
+    suite: client == 'java' ? ['cell', 'gate'] : 'cell', priority: 140, env: cell_env, depends: needs)
   is_costly = client == 'java'
   test('conformance-' + client + '-lifecycle-tls', python, is_parallel: not is_costly,
     args: words + ['--tls', '1'] + (is_costly ? fewer_at_once : []),
-    suite: ['cell', 'nightly'], timeout: 900, env: cell_env, depends: needs)
+    suite: ['cell', 'soak-clients'], timeout: 900, env: cell_env, depends: needs)
   words = [cell_run, files('claims_test.py'), '--client', client]
   test('conformance-' + client + '-claims', python, args: words, suite: 'cell', timeout: 900,
     priority: 140, env: cell_env, depends: needs)
-  test('conformance-' + client + '-claims-long', python, args: words, suite: ['cell', 'nightly'],
+  test('conformance-' + client + '-claims-long', python, args: words, suite: ['cell', 'soak-clients'],
     timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: needs)
 endforeach
 
@@ -73,7 +75,7 @@ foreach client, in_ci : {
     env: cell_env, depends: needs)
   if in_ci.length() > 0
     test('conformance-' + client + '-names-long', python, is_parallel: client != 'java',
-      args: words + (client == 'java' ? fewer_at_once : []), suite: ['cell', 'nightly'],
+      args: words + (client == 'java' ? fewer_at_once : []), suite: ['cell', 'soak-clients'],
       timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: needs)
   endif
 endforeach
@@ -81,7 +83,7 @@ endforeach
 all_needs = [chubbyd_exe, chubby_exe]
 foreach client, needs : conformance_clients
   all_needs += needs
-  test('conformance-' + client + '-planted', python, suite: ['cell', 'nightly'], timeout: 3600,
+  test('conformance-' + client + '-planted', python, suite: ['cell', 'soak-planted'], timeout: 3600,
     args: [cell_run, files('planted_test.py'), '--client', client], env: cell_env,
     depends: [chubbyd_exe, chubby_exe, needs, cell_programs['fence_calls'],
       cell_programs['hold_contract'], cell_programs['cache_library'], cell_programs['several'],
@@ -94,13 +96,13 @@ server_needs = [chubbyd_exe, chubby_exe]
 foreach name, program : unit_programs
   server_needs += program
 endforeach
-test('conformance-server-planted', python, suite: ['cell', 'nightly'], timeout: 1800,
+test('conformance-server-planted', python, suite: ['cell', 'soak-planted'], timeout: 1800,
   args: [cell_run, files('planted_test.py'), '--client', 'server'], env: cell_env,
   depends: server_needs)
 test('conformance-recipes', python, args: cell_run + files('recipes_test.py'), suite: 'cell',
   timeout: 900, priority: 150, env: cell_env, depends: all_needs)
 test('conformance-recipes-long', python, args: cell_run + files('recipes_test.py'),
-  suite: ['cell', soak], timeout: 1800, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
+  suite: ['cell', 'soak-clients'], timeout: 1800, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
   depends: all_needs)
 test('conformance-planted-apply', python, suite: 'cell', env: cell_env,
   args: [cell_run, files('planted_test.py'), 'bugs_apply'])
@@ -109,12 +111,16 @@ test('contention', python, args: cell_run + files('contention_test.py'), suite: 
 test('claim_storm', python, args: [cell_run, 'claim_storm'], suite: 'cell', timeout: 1200,
   priority: 150, env: cell_env, depends: all_needs)
 # Its cells mostly wait, but other tests could take the CPU time that a lease depends on.
-test('conformance-reconnection', python, args: cell_run + files('reconnection/reconnection_test.py'),
-  suite: ['cell', 'alone'], is_parallel: false, timeout: 3600, env: cell_env,
-  depends: [chubbyd_exe, chubby_exe, fleet_holder, fleet_crowd])
+foreach suffix, suite : {'': 'gate', '-long': 'soak-reconnection'}
+  test('conformance-reconnection' + suffix, python,
+    args: cell_run + files('reconnection/reconnection_test.py'), suite: ['cell', 'alone', suite],
+    is_parallel: false, timeout: suffix == '' ? 600 : 3600,
+    env: cell_env + (suffix == '' ? {} : {'CHUBBY_TEST_LONG': '1'}),
+    depends: [chubbyd_exe, chubby_exe, fleet_holder, fleet_crowd])
+endforeach
 
 # This test of inspection uses the drivers as the standbys of an election. Its traffic needs most of
 # a core, so it runs alone.
-test('busy_cell', python, args: [cell_run, 'busy_cell'], suite: ['cell', 'nightly', 'alone'],
+test('busy_cell', python, args: [cell_run, 'busy_cell'], suite: ['cell', 'soak-scale', 'alone'],
   timeout: 900, env: cell_env,
   depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])

@@ -134,7 +134,8 @@ def assert_found(client, finder, file, test, old, new):
         os.chmod(room, 0o755)  # PostgreSQL runs as another user.
         copy_with(top := f"{room}/source", file, old, new)
         # A bound on a time could fail by chance, and would hide that the bug was missed.
-        env = dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0", CHUBBY_TEST_RELEASE="0")
+        env = dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0", CHUBBY_TEST_RELEASE="0",
+                   CHUBBY_TEST_TIMED="0")
         if test:  # A test outside the suite has no --source, so its copy runs.
             words = [f"{top}/test/cell/run", f"{top}/{test[0]}", *test[1:]]
             build = server_build_of(top) if client == "server" else build_of(top, file)

@@ -10,19 +10,19 @@ test('go-staticcheck', python, args: [cell_run, files('go_test.py'), 'staticchec
   timeout: 1200, priority: 1200, env: cell_env)
 test('go-shards', python, suite: 'cell', timeout: 900, env: go_kinds, depends: go_needs,
   args: [cell_run, 'shards', 'hand_over', 'losses', 'name_is_taken', '--kind', 'go'])
-test('go-long', python, args: [cell_run, files('go_test.py')], suite: ['cell', 'nightly'],
+test('go-long', python, args: [cell_run, files('go_test.py')], suite: ['cell', 'soak-clients'],
   timeout: 3600, env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: go_needs)
 # Without the nightly mode, which expects the grace period of libchubby.
-test('go-shards-long', python, suite: ['cell', 'nightly'], timeout: 1800,
+test('go-shards-long', python, suite: ['cell', 'soak-clients'], timeout: 1800,
   env: go_kinds + default_mode, args: [cell_run, 'shards', '--kind', 'go'],
   depends: [go_needs, cell_programs['shard_worker'], cell_programs['idle_members']])
-test('go-shards-storm', python, suite: ['cell', soak], timeout: 1800, env: go_kinds,
+test('go-shards-storm', python, suite: ['cell', 'soak-clients'], timeout: 1800, env: go_kinds,
   args: [cell_run, 'shards_storm'], depends: [go_needs, libchubby, cell_programs['shard_worker']])
 go_isolation = [cell_run, 'shards_isolation', '--kind', 'go']
-test('go-shards-isolation', python, suite: ['cell', 'nightly'], timeout: 900, env: go_kinds,
+test('go-shards-isolation', python, suite: ['cell', 'soak-clients'], timeout: 900, env: go_kinds,
   args: [go_isolation, 'crash_loop', 'no_successor', 'failing_worker'],
   depends: [go_needs, cell_programs['idle_members']])
-test('go-shards-isolation-long', python, suite: ['cell', 'nightly'], timeout: 900, env: go_kinds,
+test('go-shards-isolation-long', python, suite: ['cell', 'soak-clients'], timeout: 900, env: go_kinds,
   args: go_isolation, depends: [go_needs, cell_programs['idle_members']])
 test('discovery-traffic', python, args: [cell_run, files('discovery_traffic_test.py')],
-  suite: ['cell', 'nightly', 'alone'], timeout: 900, env: cell_env, depends: go_needs)
+  suite: ['cell', 'soak-clients', 'alone'], timeout: 900, env: cell_env, depends: go_needs)

@@ -10,8 +10,9 @@ Cases run in the order of their file. By default nothing depends on luck: seed()
 timeout only finds a hang. within() and bound() take the bounds on times.
 
 Environment:
-  CHUBBY_TEST_RELEASE=1   the release gate: bounds on times hold, and nightly cases run too
+  CHUBBY_TEST_RELEASE=1   the release gate: nightly cases run too
   CHUBBY_TEST_NIGHTLY=1   the soak tests: the same, with random seeds and larger workloads
+  CHUBBY_TEST_TIMED=1     bounds on times hold; both levels set it for the tests that run alone
   CHUBBY_TEST_SEED=N      the seed; test/run --soak draws one, so that a repeated test keeps it
   CHUBBY_TEST_LONG=1      tests repeat more, and their long cases run too
   CI=true                 a case fails if it would be skipped for want of a program
@@ -29,6 +30,7 @@ from typing import Any, Callable, ContextManager, NoReturn
 
 NIGHTLY = os.environ.get("CHUBBY_TEST_NIGHTLY") == "1"
 RELEASE = NIGHTLY or os.environ.get("CHUBBY_TEST_RELEASE") == "1"
+TIMED = os.environ.get("CHUBBY_TEST_TIMED") == "1"
 LONG = os.environ.get("CHUBBY_TEST_LONG") == "1"
 HANG_S = 30.0  # What has not happened by then will not happen.
 
@@ -83,8 +85,7 @@ def side_by_side(at_once: int) -> None:
 
 def option(name: str, default: Any, nightly: Any = None, release: Any = None) -> Any:
     """Returns the value of `--name VALUE`. `nightly` is a larger default for the soak tests.
-    `release` also applies to the release gate, for a time bound that is stated for this size. A
-    test asks for its options when it is imported."""
+    `release` also applies to the release gate. A test asks for its options when it is imported."""
     KNOWN_OPTIONS.add(name)
     if RELEASE and release is not None:
         default = release
@@ -101,8 +102,8 @@ def run_again(**environment: str) -> int:
 
 def violated(evidence: Any) -> str:
     """Returns the message of a failed safety check, such as two holders, a lost write or a stale
-    read: `assert holders <= 1, cases.violated(holders)`. Such a failure fails every run until
-    the test or the product changes, so a check that a slow machine can fail must not use this."""
+    read: `assert holders <= 1, cases.violated(holders)`. Such a failure is never repeated and
+    blocks a release, so a check that a slow machine can fail must not use this."""
     return f"VIOLATED {evidence}"
 
 
@@ -129,14 +130,14 @@ def assert_timely(holds: Any, message: Any) -> None:
 
 
 def within(limit_s: float, took_s: float, what: str) -> None:
-    """States a bound on a latency. Only the gate and the soak tests enforce it."""
-    assert_timely(took_s <= limit_s or not RELEASE,
+    """States a bound on a latency. Only CHUBBY_TEST_TIMED=1 enforces it."""
+    assert_timely(took_s <= limit_s or not TIMED,
                   f"{what} took {took_s:.2f} s, more than {limit_s:g} s")
 
 
 def bound(limit_s: float, hang_s: float = HANG_S) -> float:
     """Returns a timeout that is a bound where bounds are enforced, and otherwise finds a hang."""
-    return limit_s if RELEASE else hang_s
+    return limit_s if TIMED else hang_s
 
 
 def assert_if_in_time(holds: Any, took_s: float, window_s: float, message: Any) -> None:

@@ -6,8 +6,8 @@ limits_exe = executable('limits',
   c_args: cc.has_header('valgrind/callgrind.h') ? ['-DLIMITS_CALLGRIND'] : [])
 # Sanitizers have costs of their own.
 if get_option('b_sanitize') == 'none' and get_option('optimization') not in ['0', 'plain']
-  test('limits', find_program('run'), args: [limits_exe], suite: ['limits', 'nightly'], timeout: 900,
+  test('limits', find_program('run'), args: [limits_exe], suite: ['limits', 'soak-scale'], timeout: 900,
     priority: 1)
   test('limits-full', find_program('run'), args: [limits_exe, '--full'],
-    suite: ['limits', soak], timeout: 3600)
+    suite: ['limits', 'soak-scale'], timeout: 3600)
 endif

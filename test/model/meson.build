@@ -1,6 +1,6 @@
 # Rules of the protocol, checked on a model before they are built: all states within small bounds.
-small_model = ['sim', 'model']
-large_model = small_model + soak
+small_model = ['model', 'soak-consensus']
+large_model = ['model', 'soak-models']
 
 everybody = executable('everybody', 'everybody.c', 'search.c')
 test('model-everybody', everybody, args: ['ballots=2', 'cuts=1'], suite: small_model, timeout: 120)

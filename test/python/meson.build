@@ -13,16 +13,16 @@ foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'm
     'reserve', 'safety', 'shutdown', 'callables', 'exit', 'barrier_restart', 'claims',
     'pools', 'outage', 'pytest_plugin', 'essentials', 'fenced_transaction', 'giving_up']
   test('python-' + name, python, args: cell_run + files(name + '_test.py'),
-    suite: name == 'servers' ? ['cell', 'nightly'] : 'cell',
+    suite: name == 'servers' ? ['cell', 'soak-clients'] : 'cell',
     timeout: 300, priority: 100, env: cell_env, depends: python_needs)
 endforeach
 foreach name : ['process', 'faults', 'sharing', 'servers', 'waiters']
   test('python-' + name + '-long', python, args: cell_run + files(name + '_test.py'),
-    suite: ['cell', 'nightly'], timeout: 1800, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
+    suite: ['cell', 'soak-clients'], timeout: 1800, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
     depends: python_needs)
 endforeach
 test('python-line_costs-long', python, args: cell_run + files('line_costs_test.py'),
-  suite: ['cell', soak], timeout: 300, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
+  suite: ['cell', 'soak-clients'], timeout: 300, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
   depends: python_needs, is_parallel: false)
 test('python-newest', find_program(meson.current_source_dir() / 'newest'), suite: 'cell',
   timeout: 900, env: cell_env, depends: python_needs)

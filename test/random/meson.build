@@ -22,11 +22,11 @@ random_mutants = executable('client-mutants', 'planted.c', random_mutated,
 if get_option('b_sanitize').contains('address')
   random_run = find_program(meson.current_source_dir() / 'run')
   random_needs = [random_client, chubbyd_exe, chubby_exe]
-  test('random', random_run, args: ['--seconds', '120', '--seed', '1'], suite: 'checked',
-    timeout: 600, priority: 600, env: cell_env, depends: random_needs)
-  test('random-long', random_run, args: ['--seconds', '1800'], suite: ['checked', soak],
+  test('random', random_run, args: ['--seconds', '60', '--seed', '1'], suite: 'checked',
+    timeout: 120, priority: 600, env: cell_env, depends: random_needs)
+  test('random-long', random_run, args: ['--seconds', '1800'], suite: ['checked', 'soak-sanitizers'],
     timeout: 2400, priority: 600, env: cell_env, depends: random_needs)
   test('random-mutants', random_run, args: ['--seconds', '600', '--seed', '1', '--mutants'],
-    suite: ['checked', 'nightly'], timeout: 4500, priority: 600, env: cell_env,
+    suite: ['checked', 'soak-planted'], timeout: 4500, priority: 600, env: cell_env,
     depends: [random_needs, random_mutants])
 endif

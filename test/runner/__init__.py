@@ -1,1 +1,1 @@
-"""The modules of test/run and its helper programs."""
+"""The modules of test/results and test/lint-c."""

@@ -1,21 +1,17 @@
-"""The results of tests, taken from Meson's JSON logs and kept in one file for each commit.
+"""The results of one run of test/run, taken from Meson's JSON logs.
 
-test/run names each log run.COMMIT.MODE.RUN.PHASE. COMMIT ends with -dirty if tracked files differ
-from the commit. MODE says whether time bounds and random seeds apply, and RUN identifies the run.
-It contains -resumed after --resume, -seedN if it has new seeds, and ends with -ci if CI=true.
+test/run names each log run.RUN.PHASE, where RUN identifies the run.
 """
 from __future__ import annotations
 
 import dataclasses
 import json
+import os
 import pathlib
 import re
 from typing import Any, Iterator
 
-from runner import inputs
-
 DIRECTORY = pathlib.Path("build/test-results")
-LOGS = "build*/meson-logs/run.*"
 
 # A test skips a case by such a line. It skips itself by the exit status 77.
 SKIPPED_CASE = re.compile(r"^ok +(?:\d+ )?(?:- )?(.*?) *# SKIP *(.*)$", re.MULTILINE)
@@ -41,9 +37,6 @@ PROCESSOR_TIME = re.compile(r"^# processor time: (\d+)[.,](\d+) \+ (\d+)[.,](\d+
 
 @dataclasses.dataclass
 class Record:
-    commit: str
-    mode: str
-    run: str
     phase: str
     build: str
     name: str
@@ -52,7 +45,6 @@ class Record:
     started: float
     wall_s: float
     cpu_s: float
-    ci: bool  # A missing program is a failure.
     cases: int
     skipped: list[str]  # the cases, with their reasons
     late: bool  # It has failed only by time.
@@ -71,7 +63,7 @@ class Record:
     @property
     def failed(self) -> bool:
         if self.result == "SKIP":
-            return self.ci and not self.skipped
+            return os.environ.get("CI") == "true" and not self.skipped  # A program is missing.
         return not self.passed and self.result != "INTERRUPT"
 
 
@@ -85,7 +77,6 @@ def is_late(test: dict[str, Any], output: str) -> bool:
 
 
 def record_of(log: pathlib.Path, test: dict[str, Any]) -> Record:
-    _, commit, mode, run, phase = log.name.split(".")[:5]
     output = (test.get("stderr") or "") + "\n" + (test.get("stdout") or "")
     times = PROCESSOR_TIME.findall(output)
     output = PROCESSOR_TIME.sub("", output)
@@ -98,12 +89,11 @@ def record_of(log: pathlib.Path, test: dict[str, Any]) -> Record:
     last = [line for line in output.splitlines()
             if line.strip()][-1 if test["result"] == "SKIP" else -3:]
     return Record(
-        commit=commit, mode=mode, run=run, phase=phase.removesuffix("-timed"),
+        phase=log.name.split(".")[2].removesuffix("-timed"),
         build=log.parts[-3], name=re.split(r" / |:", test["name"])[-1], result=result,
         seed=seed[1] if seed else None, started=test["starttime"],
         wall_s=round(test["duration"], 3),
         cpu_s=round(sum(float(f"{a}.{b}") + float(f"{c}.{d}") for a, b, c, d in times[-1:]), 3),
-        ci=run.endswith("-ci"),
         cases=max(1, len(PASSED_CASE.findall(output))) if passed else 0,
         skipped=[f"{case}: {reason}" for case, reason in SKIPPED_CASE.findall(output)],
         late=is_late(test, output) and not unsafe and not has_failed_case,
@@ -112,7 +102,7 @@ def record_of(log: pathlib.Path, test: dict[str, Any]) -> Record:
 
 
 def lines_of(path: pathlib.Path) -> Iterator[dict[str, Any]]:
-    """Ignores a line that a killed run left incomplete. Its test then runs again."""
+    """Ignores a line that an interrupted Meson left incomplete."""
     with open(path, encoding="utf-8", errors="replace") as file:
         for line in file:
             try:
@@ -121,35 +111,12 @@ def lines_of(path: pathlib.Path) -> Iterator[dict[str, Any]]:
                 continue
 
 
-def load(commit: str) -> list[Record]:
-    """Returns the records of a commit, the oldest first, except those in an earlier format."""
-    path = DIRECTORY / f"{commit}.jsonl"
-    names = {field.name for field in dataclasses.fields(Record)}
-    return [Record(**fields) for fields in (lines_of(path) if path.exists() else ())
-            if fields.keys() == names]
-
-
-def load_all(pattern: str) -> list[Record]:
-    """Returns the records of the commits that match, the oldest first."""
-    return sorted((r for path in DIRECTORY.glob(f"{pattern}.jsonl") for r in load(path.stem)),
-                  key=lambda r: r.started)
-
-
-def collect() -> None:
-    """Records the results that are only in Meson's logs, also those of a run that was killed."""
+def collect(run: str) -> list[Record]:
+    """Returns the attempts of a run, the oldest first, and saves them in its file."""
+    found = sorted((record_of(log, test)
+                    for log in pathlib.Path().glob(f"build*/meson-logs/run.{run}.*.json")
+                    for test in lines_of(log)), key=lambda r: r.started)
     DIRECTORY.mkdir(parents=True, exist_ok=True)
-    for log in sorted(pathlib.Path().glob(LOGS + ".json"), key=lambda log: log.stat().st_mtime):
-        commit = log.name.split(".")[1]
-        known = {(r.log, r.name) for r in load(commit)}
-        found = (record_of(log, test) for test in lines_of(log))
-        new = [json.dumps(dataclasses.asdict(r)) for r in found if (r.log, r.name) not in known]
-        with open(DIRECTORY / f"{commit}.jsonl", "a", encoding="utf-8") as file:
-            file.writelines(line + "\n" for line in new)
-
-
-def prune(commit: str) -> None:
-    """Removes the logs of modified trees and of other products. The records remain."""
-    for log in pathlib.Path().glob(LOGS):
-        own = log.name.split(".")[1]
-        if own != commit.removesuffix("-dirty") and inputs.product_has_changed(own):
-            log.unlink()
+    with open(DIRECTORY / f"{run}.jsonl", "w", encoding="utf-8") as file:
+        file.writelines(json.dumps(dataclasses.asdict(r)) + "\n" for r in found)
+    return found

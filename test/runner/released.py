@@ -23,11 +23,3 @@ def unchanged_files() -> frozenset[pathlib.Path]:
                          git_paths("diff", "-z", "--name-only", "--no-renames", commit, "--"))
     except (OSError, subprocess.CalledProcessError):
         return frozenset()
-
-
-@functools.cache
-def has_changed(directory: str) -> bool:
-    """Returns whether a file is new or has changed there, apart from READMEs and build files."""
-    return not unchanged_files().issuperset(
-        path for path in (TOP / directory).rglob("*")
-        if path.is_file() and path.suffix not in (".md", ".build"))

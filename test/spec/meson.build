@@ -30,8 +30,8 @@ foreach layer : ['locks', 'log']
   test('spec-' + layer + '-traces', spec_trace, args: [layer, spec_sim], suite: ['spec', 'slow'],
     timeout: 900)
   test('spec-' + layer + '-new-seeds', spec_trace, args: [layer, spec_sim, '--new-seeds', '200'],
-    suite: ['spec', 'slow', 'nightly'], timeout: 3000, priority: 1)
+    suite: ['spec', 'slow', 'soak-consensus'], timeout: 3000, priority: 1)
 endforeach
 
-test('spec-log-gate', spec_check, args: ['log', '--gate'], suite: ['spec', 'slow', 'nightly'],
+test('spec-log-gate', spec_check, args: ['log', '--gate'], suite: ['spec', 'slow', 'soak-consensus'],
   timeout: 3000, priority: 1)

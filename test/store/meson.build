@@ -18,7 +18,7 @@ test('store-scenarios', cuts_exe, args: ['--scenarios'], suite: ['unit', 'slow']
 test('store-failures', cuts_exe, args: ['--failures', '97', '--seeds', '1'],
   suite: ['unit', 'slow'], timeout: 300, priority: 1)
 test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '60'],
-  suite: release_soak, timeout: 3600)
+  suite: 'soak-storage', timeout: 3600)
 
 # Single bits flip in the files of a replica that was stopped.
 flips_main = files('flips.c')
@@ -29,7 +29,7 @@ test('store-flips', flips_exe, suite: ['unit', 'slow'], timeout: 120)
 # This bit is in free space that the first write of a start uses.
 test('store-flips-start', flips_exe, args: ['--file', 'log.db', '--story', '1', '--bit', '92367'],
   suite: 'unit')
-test('store-flips-all', flips_exe, args: ['--flips', '10000'], suite: release_soak, timeout: 3600)
+test('store-flips-all', flips_exe, args: ['--flips', '10000'], suite: 'soak-storage', timeout: 3600)
 
 # Both with bugs to plant in the store (mutants.txt); see test/sim/mutate.
 store_mutant_table = files('mutants.txt')
@@ -53,7 +53,7 @@ flips_mutants_exe = executable('flips-mutants', flips_main,
   c_args: '-DCUTS_MUTANTS', dependencies: [engine_dep, sqlite_dep, threads_dep])
 test('store-scenarios-planted', cuts_mutants_exe, args: ['--planted'], suite: ['unit', 'slow'], timeout: 120)
 test('store-mutants', find_program('mutants'), args: [cuts_mutants_exe, flips_mutants_exe],
-  suite: 'nightly', timeout: 1800, priority: 1)
+  suite: 'soak-storage', timeout: 1800, priority: 1)
 
 # Memory runs out: of each allocation in turn. nanopb allocates nothing, since no field is a pointer.
 starve_args = ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc']

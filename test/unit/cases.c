@@ -42,7 +42,7 @@ static bool is_set(const char *variable)
 
 void cases_check_time(bool holds, const char *condition)
 {
-	if (holds || !(is_set("CHUBBY_TEST_RELEASE") || is_set("CHUBBY_TEST_NIGHTLY")))
+	if (holds || !is_set("CHUBBY_TEST_TIMED"))
 		return;
 	printf("not ok %s [late]\n", condition);
 	is_late = true;

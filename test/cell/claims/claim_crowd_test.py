@@ -1,6 +1,6 @@
 """Idle claims cost the log almost nothing, and their simultaneous expiry delays no other client.
 
-  --claims N       in the release gate, the cell's limit of 100,000
+  --claims N       with CHUBBY_TEST_TIMED=1, the cell's limit of 100,000
   --life SECONDS   from the first claim to the common deadline
 """
 import os
@@ -12,18 +12,18 @@ from lib import cell as cells
 from lib.bystander import Bystander
 from lib.cases import case, long_case
 
-CLAIMS = cases.option("claims", 3000, release=100_000)
-LIFE_S = cases.option("life", 3, release=60)
-IDLE_S = 10 if cases.RELEASE else 2
+CLAIMS = cases.option("claims", 100_000 if cases.TIMED else 3000)
+LIFE_S = cases.option("life", 60 if cases.TIMED else 3)
+IDLE_S = 10 if cases.TIMED else 2
 DIRECTORY = "/ls/local/orders"
 CLOCK_RATE = 0.99  # The default of --drift-ppm slows the claim clock.
 SMALL_BYTES = 100
 
-cases.side_by_side(1 if cases.RELEASE else 2)
+cases.side_by_side(1 if cases.TIMED else 2)
 
 
 def new_cell():
-    return cells.Cell(3, lease_ms=cells.DEFAULTS if cases.RELEASE else cells.LEASE_MS, by_hand=True)
+    return cells.Cell(3, lease_ms=cells.DEFAULTS if cases.TIMED else cells.LEASE_MS, by_hand=True)
 
 
 def fill(c, deadline, kind="persistent"):
@@ -57,7 +57,7 @@ def idle():
         rows, size = (after[name] - before[name] for name in ("log_rows_total", "log_bytes_total"))
         print(f"{entries} entries in {seconds:.1f} s, of {size / rows:.0f} bytes each")
         # An interval can begin and end with an entry, and the first may have been in flight.
-        assert entries <= seconds + (1 if cases.RELEASE else 2) and size <= SMALL_BYTES * rows
+        assert entries <= seconds + (1 if cases.TIMED else 2) and size <= SMALL_BYTES * rows
 
 
 def expire(c, kind, fault=lambda: None):
@@ -76,7 +76,7 @@ def expire(c, kind, fault=lambda: None):
             cells.wait_for("their nodes to disappear",
                            lambda: c.status().get("nodes", CLAIMS) < 10, 300)
         took_s = time.monotonic() - deadline
-        if cases.RELEASE:
+        if cases.TIMED:
             time.sleep(3)  # The measurement includes the time in which replicas save their state.
         bystander.check()
     waits = bystander.waits(since=deadline - 1)

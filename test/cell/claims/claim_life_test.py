@@ -9,12 +9,12 @@ from lib import cases, lock_holder
 from lib import cell as cells
 from lib.cases import case
 
-LIFE_S = cases.option("life", 4, release=30)
-FAILOVERS = cases.option("failovers", 1, release=3)
+LIFE_S = cases.option("life", 30 if cases.TIMED else 4)
+FAILOVERS = cases.option("failovers", 3 if cases.TIMED else 1)
 LATE_S = 6
 HELD, SHARED, BRIEF, LATER = (f"/ls/local/{name}" for name in ("held", "shared", "brief", "later"))
 
-cases.side_by_side(1 if cases.RELEASE else 3)
+cases.side_by_side(1 if cases.TIMED else 3)
 
 
 def claim(c, path, name, life_s, *options):

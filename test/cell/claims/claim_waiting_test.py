@@ -15,10 +15,10 @@ from lib.http_gateway import HttpGateway, response_of
 from lib.relay import LateRequest, Relay
 
 PATH = "/ls/local/job"
-SECONDS = cases.option("seconds", 6, release=25)
+SECONDS = cases.option("seconds", 25 if cases.TIMED else 6)
 ids = (f"run-{n:06}" for n in itertools.count())
 
-cases.side_by_side(1 if cases.RELEASE else 3)
+cases.side_by_side(1 if cases.TIMED else 3)
 
 
 @contextlib.contextmanager
@@ -108,7 +108,7 @@ def timeouts():
                   for releases in (False, True)]
         plain, control = (sum(worker.result() for worker in group) for group in groups)
     print(f"{plain} holds in {SECONDS} s, and {control} with a DELETE after each timeout")
-    cases.assert_timely(plain >= (0.8 if cases.RELEASE else 0.5) * control, (plain, control))
+    cases.assert_timely(plain >= (0.8 if cases.TIMED else 0.5) * control, (plain, control))
 
 
 @case

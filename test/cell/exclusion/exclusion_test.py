@@ -41,7 +41,7 @@ TAKEOVER_S = LEASE_S - RENEWAL_S + DELAY_S
 FINISH_S = 1.5  # A holder that is still running after the takeover has shown that by then.
 SECRET = "0123456789abcdef0123456789abcdef"
 
-cases.side_by_side(1 if cases.RELEASE else 4)
+cases.side_by_side(1 if cases.TIMED else 4)
 
 
 @cases.share

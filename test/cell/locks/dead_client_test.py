@@ -82,7 +82,7 @@ def die(c, lease_s, lock_delay_s, failovers=0, every_s=0.0):
           f"{got - gone:.1f} s later", flush=True)
     complaints = dead_client.judge(death, may_be_late=True)
     assert not complaints, complaints
-    cases.assert_timely(not cases.RELEASE or not dead_client.judge(death), dead_client.judge(death))
+    cases.assert_timely(not cases.TIMED or not dead_client.judge(death), dead_client.judge(death))
     return death
 
 

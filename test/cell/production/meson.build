@@ -10,7 +10,7 @@ production_tests = [
   ['fencing',    ['cell'], 'examples', ['fencing', 'dead_client']],
 ]
 
-# The gate runs each test of the suite `basic` in the profile, except for the cases named here.
+# The soak tests run each test of the suite `basic` in the profile, except for the cases named here.
 # The value holds the remaining words for `run`, and is empty if no case remains.
 production_exceptions = {
   # The other cases follow pages that begin with the quickstart's cell, and compare its output.
@@ -35,11 +35,11 @@ production_exceptions = {
 foreach row : cell_tests
   words = production_exceptions.get(row[0], row.get(4, row[0])).split()
   if row[1] == 'basic' and words.length() > 0
-    production_tests += [[row[0], ['cell', 'nightly'], row[3], words]]
+    production_tests += [[row[0], ['cell', 'soak-cell'], row[3], words]]
   endif
 endforeach
 if get_option('b_sanitize') == 'none'
-  production_tests += [['basic-python', ['cell', 'nightly'], '',
+  production_tests += [['basic-python', ['cell', 'soak-cell'], '',
     [files('../../python/threads_test.py'), 'nodes', 'exclusion']]]
 endif
 

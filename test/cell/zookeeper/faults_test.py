@@ -303,7 +303,7 @@ def faults():
         for when, lives in judge.lives.items():
             if lives:
                 print(f"{len(lives)} sessions lived {min(lives):.2f} to {max(lives):.2f} s {when}")
-        if not cases.RELEASE:
+        if not cases.TIMED:
             complaints.pop("late_ends", None)
         shown = {check: found[:5] for check, found in complaints.items()}
         assert all(check == "late_ends" or text.startswith("a request has failed")

@@ -18,7 +18,7 @@ from lib.gateway import Gateway
 from lib.relay import Link, Relay
 
 SECONDS = cases.option("seconds", 0, nightly=600)
-TIMEOUT_S = cases.option("session-timeout", 40, release=4)
+TIMEOUT_S = cases.option("session-timeout", 4 if cases.TIMED else 40)
 
 
 class Holder:

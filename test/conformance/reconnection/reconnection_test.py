@@ -1,7 +1,7 @@
 """Holders in C, Go and Java keep their locks through the faults of table.py, with few handshakes.
 
-Each case plays one round of the table with one client, in a small or a large cell with TLS. The
-release gate plays all rows, beside the clients of the previous release.
+Each case plays one round of the table with one client, in a small or a large cell with TLS. With
+CHUBBY_TEST_LONG=1 it plays all rows, beside the clients of the previous release.
 
   --clients A,B   of c, go, java and etcd
   --cells A,B     of small and large
@@ -38,9 +38,9 @@ from scene import MASTER_LEASE_MS  # noqa: E402
 CLIENTS = option("clients", "c,go,java").split(",")
 SIZES = option("cells", "small,large").split(",")
 ROWS = set(filter(None, option("rows", "").split(",")))
-BESIDE = option("beside", "none", release="previous")
+BESIDE = option("beside", "previous" if cases.LONG else "none")
 SOURCE = option("source", cells.TOP)
-HOLDERS = option("holders", 6, release=12)
+HOLDERS = option("holders", 12 if cases.LONG else 6)
 OURS = "this"
 ETCD_RENEWAL_S = 4
 APART_S = 0.7
@@ -49,7 +49,7 @@ CASE_HOLDERS_MAX = {"c": 48, "go": 48, "java": 32 if table.MARGIN_S > 0 else 16,
 
 assert ROWS <= {name for r in table.TABLE for row in r.rows
                 for name in (r.name, f"{r.name}/{row.name}")}, "no such row"
-cases.side_by_side(option("at-once", 6, release=3))
+cases.side_by_side(option("at-once", 3 if cases.LONG else 6))
 
 
 @functools.cache
@@ -109,7 +109,7 @@ def service(client, room, is_loaded):
     # So many replicas would starve the holders if they raised their priority.
     inside = ["nice", "-n", "1", "env", *([f"LD_PRELOAD={room}/slow_port.so"] * is_loaded)]
     with cells.Cell(table.REPLICAS, tls=True, inside=lambda _: inside,
-                    lease_ms=cells.DEFAULTS if cases.RELEASE else MASTER_LEASE_MS) as c:
+                    lease_ms=cells.DEFAULTS if cases.LONG else MASTER_LEASE_MS) as c:
         yield c
         c.kill(*c.running)
 
@@ -196,7 +196,7 @@ def play(client, size, this_round, rows, room):
 def is_chosen(case_name, this_round, row):
     if ROWS:
         return bool(ROWS & {this_round.name, f"{this_round.name}/{row.name}"})
-    return cases.RELEASE or (row.in_ci is not None and row.in_ci in case_name)
+    return cases.LONG or (row.in_ci is not None and row.in_ci in case_name)
 
 
 def add_case(this_round, size, client):

@@ -9,17 +9,17 @@ import subprocess
 import time
 from typing import Callable, NamedTuple, Optional
 
-from lib.cases import option
+from lib.cases import LONG, option
 from lib.cell import CHUBBY
 from lib.router import Fate
 
-# CI shares its CPUs between many cells, so it stays this far from the edge of the guarantee.
-MARGIN_S = option("margin", 1.0, release=0.0)
+# The short form runs many cells at once, so it stays this far from the edge of the guarantee.
+MARGIN_S = option("margin", 0.0 if LONG else 1.0)
 ANY_S, KEPT_S = 7 - MARGIN_S, 8 - MARGIN_S  # the interruption, without and with its connection
 ROUND_TRIP_S, FAR_ROUND_TRIP_S, SLOW_ROUND_TRIP_S = 0.1, 0.3, 2.5
 LEASE_S = 12
 ELECTION_S = 1  # A cell that has lost its master needs this part of an interruption.
-REPLICAS = option("replicas", 3, release=5)
+REPLICAS = option("replicas", 5 if LONG else 3)
 IS_OLDER_KERNEL = option("older-kernel", 0)
 # Established connections recover by themselves if the kernel can cap its retransmission backoff.
 IS_CAPPED = os.path.exists("/proc/sys/net/ipv4/tcp_rto_max_ms") and not IS_OLDER_KERNEL
@@ -47,7 +47,7 @@ class Row(NamedTuple):
     round_trip_s: float = ROUND_TRIP_S
     call_ms: int = 0  # Unless it is 0, the holders also make calls, with this pause.
     balancer: Optional[str] = None  # The holders reach only a balancer, for "all" or the "master".
-    in_ci: Optional[str] = None  # CI plays the row in the cases whose names contain this.
+    in_ci: Optional[str] = None  # The short form plays it in the cases whose names contain this.
 
 
 class Round(NamedTuple):
