@@ -142,7 +142,7 @@ def add_sessions(c, count):
 @case
 def standbys():
     """can-stop --standbys waits longer with more sessions"""
-    with cells.Cell(3, tls=False, started=False) as c:
+    with cells.Cell(3, by_hand=True, tls=False, started=False) as c:
         c.start(1, 2, options=["--stop-wait", "1h", "--stop-wait-standbys", "yes"])
         add_sessions(c, 130)
         began = time.monotonic()
