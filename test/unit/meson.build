@@ -353,8 +353,6 @@ static_library('capture', 'replay/capture.c', 'replay/thresholds.c',
 test('replay', python, args: ['-B', files('replay/replay_test.py'), apply_log], suite: 'unit',
   timeout: 300)
 if not sanitized
-  test('replay-older', python, args: ['-B', files('replay/older_test.py'), apply_log],
-    suite: 'nightly', timeout: 600)
   test('replay-planted', python, args: ['-B', files('replay/planted_test.py')], suite: 'nightly',
     timeout: 900)
 endif

@@ -21,12 +21,11 @@ CC = (["ccache"] if shutil.which("ccache") else []) + (
 ).split()
 
 
-def releases(with_snapshots: bool = False) -> dict[str, tuple[str, int]]:
+def releases() -> dict[str, tuple[str, int]]:
     """Returns the commit and the data format of each release, oldest first."""
     rows = [line.split() for line in (ROOT / "deploy/releases").read_text().splitlines()
             if line.strip() and not line.startswith("#")]
-    return {version: (commit, int(number)) for version, commit, number in rows
-            if with_snapshots or "+" not in version}
+    return {version: (commit, int(number)) for version, commit, number in rows}
 
 
 def build_library(tree: Path) -> None:
@@ -66,9 +65,9 @@ def describe(recorded: bytes, actual: bytes) -> str:
     return "the number of results differs"
 
 
-def differences(program: Path, directory: Path = LOGS) -> Iterator[str]:
+def differences(program: Path) -> Iterator[str]:
     """Replays all recordings, the latest first, and yields the first difference in each log."""
-    for path in sorted(directory.glob("*.tar.xz"), reverse=True):
+    for path in sorted(LOGS.glob("*.tar.xz"), reverse=True):
         with tarfile.open(path, "r|xz") as archive:
             log = b""
             for member in archive:
