@@ -92,7 +92,7 @@ foreach client, needs : conformance_clients
       cell_programs['rename_shim'], unit_programs.get('session_cache', []),
       unit_programs.get('session_claim', [])])
 endforeach
-server_needs = [chubbyd_exe, chubby_exe]
+server_needs = [chubbyd_exe, chubby_exe, stored_reader, cell_programs['clock_shim']]
 foreach name, program : unit_programs
   server_needs += program
 endforeach
