@@ -353,8 +353,8 @@ static_library('capture', 'replay/capture.c', 'replay/thresholds.c',
 test('replay', python, args: ['-B', files('replay/replay_test.py'), apply_log], suite: 'unit',
   timeout: 300)
 if not sanitized
-  test('replay-planted', python, args: ['-B', files('replay/planted_test.py')], suite: 'nightly',
-    timeout: 900)
+  test('replay-planted', python, args: ['-B', files('replay/planted_test.py')],
+    suite: 'soak-planted', timeout: 900)
 endif
 
 # Threads of the daemon, which is no library.
