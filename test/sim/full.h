@@ -16,8 +16,7 @@
  * that it holds a lock, is right, at any instant, whatever the clocks show within their bound; no
  * two grants have the same token, unless they share the lock; a storage that refuses old tokens
  * never sees conflicting holders; the revision of every answer is above the floor of its call, and
- * the answer tells what the canon tells at that revision; each call is answered once. After the
- * faults stop, all waiting apps are served, and the sessions of dead apps end.
+ * the answer tells what the canon tells at that revision; each call is answered once.
  */
 #ifndef CHUBBY_TEST_SIM_FULL_H
 #define CHUBBY_TEST_SIM_FULL_H
@@ -230,6 +229,7 @@ struct sim_app {
 	struct session *session;        /* owned; NULL between lives */
 	char command[16];
 	uint64_t last_handle;
+	uint32_t open_calls;
 	int64_t tick_at_ns;  /* true time of the tick that is in the queue */
 	int64_t answered_ns; /* true time of the last answer to a call */
 	struct app_handle handles[APP_NODES];
@@ -286,13 +286,6 @@ struct sim_apps {
 	uint64_t floor; /* newest revision that any app was told */
 	struct sim_storage storage[APP_LOCKS];
 	struct known_grant latest_grants[APP_LOCKS][APP_GRANTS_KNOWN]; /* the newest first */
-	/* Locks that a multi took have the default lock-delay, which may last to the end of the
-	 * run. This is when the last such lock-delay of the lock ended; TIME_NEVER while it
-	 * runs. */
-	int64_t long_delay_ns[APP_LOCKS];
-	int64_t barred_ns[APP_LOCKS]; /* when the last lock-delay of any length began */
-	uint64_t head_at_calm; /* up to this revision, a session has an app that lives, or ends */
-	uint64_t epoch_at_calm;
 	uint64_t answered, granted, expired, lives;
 	/* Events that apps got, and the EVENT_LOST among them; messages that said `more`. */
 	uint64_t events, events_lost, events_waited, locks_lost;
@@ -312,6 +305,8 @@ void sim_apps_release(struct world *w);
 void sim_apps_calm(struct world *w);
 void sim_app_event(struct world *w, struct sim_event *e);
 int64_t sim_app_now(const struct world *w, const struct sim_app *a);
+/* Begins a call of the session, and returns its number. */
+uint64_t sim_app_call(struct world *w, struct sim_app *a, const struct session_request *r);
 /* Does what the session decided; called after each call into it. */
 void sim_app_carry_out(struct world *w, struct sim_app *a);
 /* Carries out an action of the kind ASK, CONNECT, DISCONNECT or SEND. */
@@ -328,7 +323,7 @@ void sim_app_vanish(struct world *w, struct sim_app *a);
 int64_t sim_app_pause(struct world *w, struct sim_app *a);
 /* Cuts the app off from the cell for a while. */
 void sim_app_cut_off(struct world *w, struct sim_app *a);
-/* Returns whether the run lasts long enough for the session of an app that fails now to end. */
+/* Returns whether apps still have faults. These stop earlier than those of the replicas. */
 bool sim_apps_may_fail(const struct world *w);
 /* Returns true near the end: apps then close what they have, so that all waiting calls are
  * served. */
@@ -404,7 +399,6 @@ void sim_check_alive(struct world *w, const struct sim_app *a, uint64_t floor, u
 void sim_check_gone(struct world *w, const struct sim_app *a, uint32_t node);
 /* Handles a write under a lock that reaches the storage, perhaps long after it was sent. */
 void sim_check_storage(struct world *w, const struct app_write *write);
-void sim_check_apps_end(struct world *w, const struct host *master);
 
 /* ---- app_order.c ---------------------------------------------------------------------------- */
 

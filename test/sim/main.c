@@ -6,6 +6,7 @@
  * what is wanted: the exit code is 0 as soon as one is found. With --expect as well, the run
  * continues past violations that do not match the pattern, and lists them.
  */
+#include "checks/progress.h"
 #include "claims/claims.h"
 #include "gateways/gateways.h"
 #include "members/members.h"
@@ -45,6 +46,7 @@ struct arguments {
 	const char *mutant_name; /* NULL: none is planted */
 	const char *scenario;    /* a script; NULL: seeds */
 	uint64_t first, last;
+	bool is_batch; /* --seeds was given */
 };
 
 struct tally {
@@ -56,6 +58,8 @@ struct tally {
 	uint64_t events, events_lost, events_waited, locks_lost; /* of watchers */
 	struct sim_gateway_tally gateways;
 	struct sim_claim_tally claims;
+	struct sim_progress progress;
+	int64_t overtime_ns; /* the longest, without its stretch for distance */
 	uint64_t undetectable, restored;
 	int64_t simulated_ns, changed_ns; /* the latter: in worlds whose members changed */
 };
@@ -132,9 +136,9 @@ static void replay_prepare(const struct arguments *a, uint64_t seed)
 			 (int)(o->distance_ns / NS_PER_MS));
 	snprintf(replay_command, sizeof(replay_command),
 		 "%s --seed %" PRIu64 " --profile %s --until %ds --replicas %u --spares %u "
-		 "--clients %u%s%s%s",
+		 "--clients %u%s%s%s%s",
 		 PROGRAM, seed, o->profile->name, (int)(o->until_ns / NS_PER_S), o->replicas,
-		 o->spares, o->clients, distance, mutant, expect);
+		 o->spares, o->clients, distance, o->bounds ? " --bounds" : "", mutant, expect);
 }
 
 static void failovers_gather(struct tally *t, const struct world *w)
@@ -231,6 +235,8 @@ static void gather(struct tally *t, const struct world *w)
 		apps_gather(t, w->apps);
 	sim_gateways_gather(w, &t->gateways);
 	sim_claims_gather(w, &t->claims);
+	sim_progress_gather(w, &t->progress);
+	t->overtime_ns = time_later(t->overtime_ns, w->overtime_ns * 100 / sim_stretched(w, 100));
 	t->simulated_ns += w->now_ns;
 	t->changed_ns += w->members->changes > 0 ? w->now_ns : 0;
 	t->hash ^= w->trace_hash;
@@ -299,12 +305,22 @@ static void run_seed(const struct arguments *a, uint64_t seed, struct tally *t)
 	free(w);
 }
 
+static void batch_judge(const struct arguments *a, struct tally *t)
+{
+	const char *missing = sim_progress_missing(&t->progress);
+
+	if (!a->is_batch || t->failed > 0 || missing == NULL)
+		return;
+	printf("the batch violates its purpose: %s\n", missing);
+	t->failed++;
+}
+
 static int usage(void)
 {
 	fprintf(stderr,
 		"usage: sim --seed N | --seeds A..B  [--until 60s] [--profile P] [--trace]\n"
 		"           [--replicas N] [--spares N] [--clients N] [--distance MS]\n"
-		"           [--mutant N [--expect PATTERN]]\n"
+		"           [--bounds] [--mutant N [--expect PATTERN]]\n"
 		"       sim --scenario FILE [--trace] [--mutant N [--expect PATTERN]]\n"
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
 		"          replace rollback spoilt unreached transfer gateways guests\n"
@@ -312,7 +328,8 @@ static int usage(void)
 		"          keys capacity starved crowd fleet fleet-restart fleet-outage stale\n"
 		"          of the cell alone: bare calm liar busy wild power restore\n"
 		"          restore-twice restore-aged limits\n"
-		"--until is at least 20s.\n"
+		"--until is the end of the workload, at least 20s.\n"
+		"--bounds also checks latency, cost and fairness; scenarios always do.\n"
 		"With --mutant, status 0 means that the bug was caught.\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {
 		if (sim_mutant_name((enum sim_mutant)i) != NULL)
@@ -381,6 +398,7 @@ static bool option_parse(struct arguments *a, int option, const char *text)
 		a->last = a->first;
 		return *end == '\0';
 	case 'S':
+		a->is_batch = true;
 		return seeds_parse(text, a);
 	case 'p':
 		o->profile = sim_profile_find(text);
@@ -419,6 +437,9 @@ static bool option_parse(struct arguments *a, int option, const char *text)
 						    &end);
 		o->distance_ns = (int64_t)n * NS_PER_MS;
 		return o->distance_is_given && *end == '\0';
+	case 'b':
+		o->bounds = true;
+		return true;
 	case 't':
 		o->trace = true;
 		return true;
@@ -439,6 +460,7 @@ static bool arguments_parse(int argc, char **argv, struct arguments *a)
 		{"until", required_argument, NULL, 'u'},
 		{"mutant", required_argument, NULL, 'm'},
 		{"expect", required_argument, NULL, 'e'},
+		{"bounds", no_argument, NULL, 'b'},
 		{"trace", no_argument, NULL, 't'},
 		{"replicas", required_argument, NULL, 'r'},
 		{"spares", required_argument, NULL, 'x'},
@@ -535,12 +557,15 @@ int main(int argc, char **argv)
 		if (mutant && t.failed > 0)
 			break;
 	}
+	batch_judge(&a, &t);
 	failovers_print(&t);
 	if (t.undetectable > 0)
 		printf("%" PRIu64 " losses that nobody could tell\n", t.undetectable);
 	apps_print(&t);
 	gateways_print(&t.gateways);
 	sim_claims_print(&t.claims);
+	printf("the slowest convergence took %" PRId64 " ms, scaled for distance\n",
+	       t.overtime_ns / NS_PER_MS);
 	rate_print(&t);
 	if (mutant)
 		printf("mutant %d (%s): %s after %" PRIu64 " seeds\n", a.mutant, a.mutant_name,

@@ -18,8 +18,8 @@ foreach folder, names : {
     'guests', 'jute', 'neighbours', 'past', 'requests'],
   'checks': ['app_check', 'app_history', 'app_judge', 'app_order', 'cache_check', 'cache_waits',
     'checker', 'checker_circles', 'checker_clock', 'checker_ends', 'checker_horizon',
-    'checker_memory', 'checker_model', 'checker_multi', 'checker_past', 'locker_check', 'watcher_check',
-    'watcher_numbers'],
+    'checker_memory', 'checker_model', 'checker_multi', 'checker_past', 'convergence', 'locker_check',
+    'progress', 'watcher_check', 'watcher_numbers'],
   'scenario': ['scenario', 'scenario_app', 'scenario_cache', 'scenario_host', 'scenario_members',
     'scenario_slow', 'scenario_watch', 'scenario_words'],
 }
@@ -53,122 +53,60 @@ sim_mutants_exe = executable('sim-mutants', mutated, sim_main,
   include_directories: [lib_inc, daemon_inc, include_directories('../../daemon/paxos', '../../daemon/engine')],
   implicit_include_directories: true, dependencies: sim_deps, c_args: '-DSIM_MUTANTS')
 
-test('sim-chaos', sim_exe, args: ['--seeds', sanitized ? '1..10' : '1..40', '--profile', 'chaos'],
-  suite: ['sim', 'slow'], timeout: 300)
-test('sim-crowd', sim_exe, args: ['--seeds', sanitized ? '1..1' : '1..4', '--profile', 'crowd'],
-  suite: ['sim', 'slow', 'nightly'], timeout: 600, priority: 1)
-foreach profile : ['bare', 'replace', 'calm', 'crash', 'lossy', 'liar', 'power', 'rot', 'busy', 'wild', 'failover',
-    'partial', 'spoilt', 'unreached', 'sessions', 'transfer', 'gateways', 'guests', 'stale',
-    'limits', 'restore-twice']
-  test('sim-' + profile, sim_exe, args: ['--seeds', sanitized ? '1..4' : '1..8', '--profile', profile],
-    suite: 'sim', timeout: 120)
+# Fixed seeds, which also check the bounds. A profile has its number of seeds, and further options.
+# Sanitizers get a quarter of the seeds.
+fleet = ['--until', '90s']
+fixed_seeds = {
+  'capacity': [6, []],
+  'chaos': [40, []],
+  'claims': [10, []],
+  'claims-chaos': [10, []],
+  'crowd': [4, []],
+  'deaths': [8, []],
+  'fleet': [2, fleet],
+  'fleet-dropped': [2, fleet],
+  'fleet-late': [1, fleet],
+  'fleet-outage': [1, fleet],
+  'fleet-restart': [1, fleet],
+  'gray': [8, ['--until', '300s']],
+  'gray-chaos': [8, []],
+  'keys': [12, []],
+  'lines': [6, ['--replicas', '3', '--spares', '0', '--clients', '10']],
+  'neighbours': [10, []],
+  'overload': [8, ['--distance', '200']],
+  'restore': [8, []],
+  'restore-aged': [3, []],
+  'rollback': [16, []],
+  'starved': [8, fleet],
+}
+quick = ['claims', 'claims-chaos', 'gray-chaos', 'lines', 'restore', 'restore-aged']
+foreach profile : ['bare', 'busy', 'calm', 'crash', 'failover', 'gateways', 'guests', 'liar',
+    'limits', 'lossy', 'partial', 'power', 'replace', 'restore-twice', 'rot', 'sessions', 'spoilt',
+    'stale', 'transfer', 'unreached', 'wild']
+  fixed_seeds += {profile: [8, []]}
+  quick += profile
 endforeach
-
-test('sim-keys', sim_exe, args: ['--seeds', sanitized ? '1..3' : '1..12', '--profile', 'keys'],
-  suite: ['sim', 'slow'], timeout: 240)
-
-# In this run, a restarted replica becomes a candidate before it has measured the round trip.
-test('sim-early-candidate', sim_exe, suite: 'sim', timeout: 240,
-  args: ['--profile', 'guests', '--seed', '6235', '--replicas', '3', '--spares', '0',
-    '--clients', '1', '--distance', '200'])
-
-test('sim-deaths', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'deaths'],
-  suite: ['sim', 'slow'], timeout: 240)
-
-foreach profile : ['claims', 'claims-chaos']
-  test('sim-' + profile, sim_exe, suite: 'sim', timeout: 240,
-    args: ['--profile', profile, '--seeds', sanitized ? '1..2' : '1..10'])
-endforeach
-# In this run, one lock has a steady stream of abandoned claims while other claims are overdue.
-test('sim-claims-skips', sim_exe, suite: 'sim', timeout: 240,
-  args: ['--profile', 'claims', '--seed', '2233', '--until', '300s', '--replicas', '3',
-    '--spares', '0', '--clients', '2', '--distance', '300'])
-
-lines = ['--profile', 'lines', '--replicas', '3', '--spares', '0', '--clients', '10']
-test('sim-lines', sim_exe, args: lines + ['--seeds', sanitized ? '1..2' : '1..6'], suite: 'sim',
-  timeout: 120)
-
-test('sim-restore', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--profile', 'restore', '--seeds', sanitized ? '1..2' : '1..8'])
-test('sim-restore-aged', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--profile', 'restore-aged', '--seeds', sanitized ? '1..1' : '1..3'])
-
-# Gray faults last long, so these runs do too.
-gray = ['--profile', 'gray', '--until', '300s']
-test('sim-gray', sim_exe, args: gray + ['--seeds', sanitized ? '1..2' : '1..8'], suite: ['sim', 'slow'],
-  timeout: 300)
-test('sim-gray-chaos', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'gray-chaos'],
-  suite: 'sim', timeout: 120)
-
-foreach profile, seeds : {'fleet': '1..2', 'fleet-restart': '1..1', 'fleet-outage': '1..1',
-    'fleet-late': '1..1', 'fleet-dropped': '1..2', 'starved': '1..8'}
-  if not sanitized or profile == 'starved'
-    test('sim-' + profile, sim_exe, suite: ['sim', 'slow'], timeout: 600,
-      args: ['--profile', profile, '--seeds', seeds, '--until', '90s'])
+foreach profile, row : fixed_seeds
+  count = sanitized ? (row[0] + 3) / 4 : row[0]
+  if not sanitized or not profile.startswith('fleet')
+    test('sim-' + profile, sim_exe, timeout: 300,
+      args: ['--bounds', '--profile', profile, '--seeds', '1..@0@'.format(count), row[1]],
+      suite: ['sim', profile in quick ? [] : 'slow', profile == 'crowd' ? 'nightly' : []])
   endif
 endforeach
 
-test('sim-capacity', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..6', '--profile', 'capacity'],
-  suite: ['sim', 'slow'], timeout: 240)
-
 # Every commit gets new seeds.
 if not sanitized
-  test('sim-new-seeds', find_program('soak'), args: sim_exe, suite: ['sim', 'slow', 'nightly'],
-    timeout: 3000, priority: 1)
+  test('sim-new-seeds', find_program('soak'), args: [sim_exe, '--jobs', '2'],
+    suite: ['sim', 'slow', 'nightly'], timeout: 3000, priority: 1)
   test('sim-new-seeds-long', find_program('soak'),
     args: [sim_exe, '--rounds', '6', '--jobs', '2'], suite: ['sim', release_soak], timeout: 14400)
 endif
 
-# Checks that scripts give the recorded story.
+# Checks that scripts give the recorded story, and runs the seeds of scenarios/seeds.txt.
 scenarios = find_program('scenarios/run')
-test('sim-scenarios', scenarios, args: [sim_exe], suite: ['sim', 'slow'], timeout: 120)
+test('sim-scenarios', scenarios, args: [sim_exe], suite: ['sim', 'slow'], timeout: 300)
 
-# Two members are replaced at once. The faults must leave a majority of those that stay.
-test('sim-two-replacements', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '633300555', '--profile', 'rot'])
-# Heartbeats of a master that is gone arrive for seconds after the faults have stopped.
-test('sim-late-heartbeats', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '84000880', '--profile', 'lossy'])
-# Such messages delay the election until shortly before the end, in a cell whose members change.
-test('sim-late-election', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '964565832', '--profile', 'lossy'])
-# One follower loses large messages while the other catches up on a slow disk.
-test('sim-no-prompt-quorum', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '687420153', '--profile', 'gray', '--until', '300s', '--replicas', '3',
-    '--clients', '2'])
-# CreateSession is answered after its lease, and then the time for connecting runs out.
-test('sim-late-session', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '1312', '--profile', 'claims-chaos', '--until', '300s', '--replicas', '3',
-    '--spares', '0', '--clients', '2'])
-# Three replicas have torn writes, and wait for one that stays down for nine seconds.
-test('sim-torn-majority', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '575901423', '--profile', 'spoilt'])
-# A disk goes back in time, and loses nothing that its replica has acknowledged.
-test('sim-harmless-rollback', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '452200966', '--profile', 'liar'])
-# A disk goes back in time, and loses only answers that arrived too late to count.
-test('sim-unheard-rollback', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '471101007', '--profile', 'liar'])
-# A grant waits for the disk until its master has resigned, and follows another.
-test('sim-outdated-grant', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '906981', '--profile', 'chaos'])
-# A ping is answered while a later one is still on its way to the gateway.
-test('sim-two-pings', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '912011', '--profile', 'gateways'])
-# A client with a short timeout pings while its gateway recovers from a gap in the change feed.
-test('sim-ping-in-a-gap', sim_exe, suite: 'sim', timeout: 120,
-  args: ['--seed', '716269', '--profile', 'gateways'])
-# The master's lease lapses for 65 ms between the arrivals of two waiters.
-test('sim-lapse-in-line', sim_exe, suite: 'sim', timeout: 240,
-  args: ['--seed', '796563716986', '--profile', 'lines', '--replicas', '3', '--spares', '0',
-    '--clients', '10'])
-test('sim-neighbours', sim_exe, suite: ['sim', 'slow'], timeout: 240,
-  args: ['--seeds', sanitized ? '1..2' : '1..10', '--profile', 'neighbours'])
-# A distant master cannot keep up with its gateways, and must starve nobody.
-test('sim-overload', sim_exe, suite: ['sim', 'slow'], timeout: 240,
-  args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'overload', '--distance', '200'])
-test('sim-rollback', sim_exe, suite: ['sim', 'slow'], timeout: 240,
-  args: ['--seeds', sanitized ? '1..4' : '1..16', '--profile', 'rollback'])
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
   suite: ['sim', 'slow'], timeout: 240)
@@ -179,7 +117,7 @@ if not sanitized
   test('sim-mutants-some', find_program('mutants'), suite: ['sim', 'slow'], timeout: 900,
     args: [sim_mutants_exe, 'scenarios', 'bare', 'claims', 'lines', 'restore', 'fleet-dropped',
       'stale', 'limits', 'restore-twice', 'restore-aged'])
-  test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe],
+  test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe, '--jobs', '2'],
     suite: ['sim', 'slow', 'nightly'], timeout: 3000, priority: 1)
 endif
 

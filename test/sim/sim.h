@@ -30,9 +30,8 @@
  * results and digests; at any true instant at most one master has a lease; a read under the lease
  * sees every command that was acknowledged before; an acknowledged command is in the canon, once;
  * locks are granted to one holder at a time, in the order of their tickets, with growing tokens;
- * each write of a counter adds one; and the invariants of paxos and cell themselves hold. After the
- * faults stop, there is a master within a bound, all replicas become equal, and all commands are
- * answered.
+ * each write of a counter adds one; and the invariants of paxos and cell themselves hold. At the
+ * end, the world must converge (checks/convergence.h).
  */
 #ifndef CHUBBY_TEST_SIM_SIM_H
 #define CHUBBY_TEST_SIM_SIM_H
@@ -157,6 +156,7 @@ struct sim_options {
 	enum sim_mutant mutant;
 	/* Returns whether the run continues past this violation. NULL: the first one ends it. */
 	bool (*tolerates)(const char *violation);
+	bool bounds; /* sim_fail_bound() fails the run; what happens in it is the same */
 	bool trace;
 	bool old_cell; /* an older version made the cell, so its state has no format */
 	const struct sim_origin *origin; /* NULL: the cell is a new one (restored.h) */
@@ -186,10 +186,8 @@ enum sim_event_kind {
 	EVENT_FAULT,    /* `number`: enum sim_fault */
 	EVENT_HEAL,     /* `number`: which cut ends */
 	EVENT_CALM,     /* faults end */
-	EVENT_SETTLED,  /* a master must be there by now */
-	EVENT_NEAR_END,
-	EVENT_PROBE,  /* checks every host at a random instant */
-	EVENT_BACKUP, /* restored.h */
+	EVENT_PROBE,    /* checks every host at a random instant */
+	EVENT_BACKUP,   /* restored.h */
 	/* members.h */
 	EVENT_OPERATOR,    /* the operator may change something */
 	EVENT_MEMBER_CALL, /* the call `target` is to be repeated, if `number` is its attempt */
@@ -293,8 +291,6 @@ struct host {
 	struct sim_clock clock;
 	struct sim_disk disk;
 	uint64_t peak_chosen;         /* the highest watermark that it has ever had */
-	int64_t joined_ns;            /* true time; 0: at genesis */
-	int64_t fetch_waits_until_ns; /* true time: see sim_check_fetch() */
 	int64_t started_ns;           /* start of its process */
 	int64_t resumed_ns;           /* end of its last pause */
 	bool spare;                   /* has no disk, so it cannot start */
@@ -549,17 +545,10 @@ struct world {
 	/* rollback.h; borrowed while its faults last */
 	struct sim_rollback *rollback;
 	int64_t wall_error_ms;
-	uint64_t acked_at_calm;
 	struct slot served_slot; /* the last one that a master has applied under its lease */
-	int64_t settled_ns;
-	bool is_master_late;       /* the check for a master after the faults was postponed */
-	uint64_t applied_near_end; /* slots, at any replica: all must reach it before the end */
 	/* Times without a master, from a crash of the serving one to the next one's epoch. */
 	int64_t served_ns;           /* when a master was last seen */
 	int64_t elected_ns;          /* when one was last elected */
-	int64_t late_lease_ns;       /* end of the leases granted to masters that were gone */
-	int64_t granting_ns;         /* total time with a master that no restore wait barred */
-	int64_t hung_until_ns;       /* the latest end of a disk's hang; 0: none has hung */
 	int64_t excused_ns;          /* when there was last a reason to have none */
 	int64_t masterless_ns;       /* when there had last been none for a second */
 	int64_t young_ns;            /* when one served last that had started shortly before */
@@ -570,6 +559,9 @@ struct world {
 	/* Lost memories that no running replica could detect; the first ends the run. */
 	uint32_t undetectable;
 	uint32_t tolerated; /* violations that did not end the run */
+	/* convergence.h */
+	int64_t overtime_ns; /* since the end of the workload */
+	bool is_pending;
 	bool failed;
 	char failure[512];
 };
@@ -582,7 +574,7 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 bool sim_world_step(struct world *w, int64_t limit_ns);
 /* Makes a world as sim_world_run() does, with its faults scheduled. */
 void sim_world_prepare(struct world *w, const struct sim_options *options, uint64_t seed);
-/* Stops the faults now; the run then ends at `options->until_ns`. */
+/* Stops the faults now; the workload then ends at `options->until_ns`. */
 void sim_world_calm_schedule(struct world *w);
 void sim_world_release(struct world *w);
 
@@ -598,6 +590,9 @@ __attribute__((format(printf, 2, 3))) void sim_trace(struct world *w, const char
 /* Reports that an invariant does not hold: the first report is kept and ends the run, unless the
  * options tolerate it. */
 __attribute__((format(printf, 2, 3))) void sim_fail(struct world *w, const char *format, ...);
+/* Does the same for a bound on latency, cost or fairness, but only with --bounds: correct code
+ * exceeds such a bound in rare seeds. */
+#define sim_fail_bound(w, ...) ((w)->options->bounds ? sim_fail(w, __VA_ARGS__) : (void)0)
 
 /* faults.c */
 void sim_faults_schedule(struct world *w);

@@ -32,6 +32,12 @@ bool sim_app_leased(const struct world *w, const struct sim_app *a)
 	       session_lease_end(a->session) > sim_app_now(w, a);
 }
 
+uint64_t sim_app_call(struct world *w, struct sim_app *a, const struct session_request *r)
+{
+	a->open_calls++;
+	return session_call(a->session, sim_app_now(w, a), r);
+}
+
 /* ---- what the session decides --------------------------------------------------------------- */
 
 static uint32_t server_index(const struct sim_app *a, uint32_t server)
@@ -164,6 +170,7 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 			break;
 		case SESSION_DONE:
 			a->answered_ns = w->now_ns;
+			a->open_calls--;
 			if (a->visitor != NULL)
 				sim_visitor_done(w, a, &action->reply);
 			else if (w->lines != NULL)
@@ -393,13 +400,6 @@ void sim_apps_start(struct world *w)
 
 void sim_apps_calm(struct world *w)
 {
-	w->apps->head_at_calm = sim_checker_head(w->checker);
-	for (uint32_t i = 0; i < w->host_count; i++) {
-		const struct cell *c = w->hosts[i].cell;
-
-		if (c != NULL && cell_meta(c)->epoch.n > w->apps->epoch_at_calm)
-			w->apps->epoch_at_calm = cell_meta(c)->epoch.n;
-	}
 	for (uint32_t i = 0; i < w->options->clients; i++) {
 		struct sim_app *a = &w->apps->apps[i];
 

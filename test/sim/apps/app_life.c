@@ -90,6 +90,7 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 	a->paused = a->closing = false;
 	a->tick_at_ns = TIME_NEVER;
 	a->last_handle = 0;
+	a->open_calls = 0;
 	memset(a->handles, 0, sizeof(a->handles));
 	memset(a->ops, 0, sizeof(a->ops));
 	snprintf(a->command, sizeof(a->command), "a%u.%u", a->index, a->life);
@@ -271,7 +272,7 @@ static void call(struct world *w, struct sim_app *a)
 					    op->verb == VERB_ACQUIRE
 						    ? 4 * NS_PER_S
 						    : SOON_NS + 4 * w->distance.longest_ns);
-	op->call = session_call(a->session, sim_app_now(w, a), &r);
+	op->call = sim_app_call(w, a, &r);
 	sim_app_carry_out(w, a);
 }
 

@@ -149,8 +149,7 @@ void sim_cacher_send(struct world *w, struct sim_app *a, struct cacher_thread *t
 	if (w->scenario == NULL && is_change(t->request.kind) && rng_chance(rng(w), IMPATIENT_PPM))
 		r.deadline_ns = sim_app_now(w, a) + rng_between(rng(w), NS_PER_MS, NS_PER_S);
 	t->is_sent = true;
-	t->asked_ns = w->now_ns;
-	(void)session_call(a->session, sim_app_now(w, a), &r);
+	(void)sim_app_call(w, a, &r);
 	sim_app_carry_out(w, a);
 }
 

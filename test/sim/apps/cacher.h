@@ -67,7 +67,6 @@ struct cacher_thread {
 	struct cacher_read read; /* of other calls only the target */
 	uint64_t instance;       /* of the handle by which it reads; 0: it reads by path */
 	uint64_t head, floor;    /* when the call began */
-	int64_t asked_ns;
 	/* The first step of the read found these values. */
 	bool is_leased;
 	struct sim_copy copy;
@@ -166,7 +165,6 @@ void sim_check_copies(struct world *w, const struct sim_app *a);
 /* Checks the result of a read: it was current at the revision `since`, or later. */
 void sim_check_value(struct world *w, const struct sim_app *a, const struct cacher_read *read,
 		     uint64_t value, uint64_t since);
-void sim_check_cachers_end(struct world *w);
 
 /* ---- cache_waits.c -------------------------------------------------------------------------- */
 

@@ -77,7 +77,7 @@ static void lock(struct world *w, struct sim_app *a, struct locker_thread *t)
 	call.deadline_ns = one_in(w, 6) ? now_ns + soon_or_later(w) : TIME_NEVER;
 	call.wait_until_ns = one_in(w, 3) ? now_ns + soon_or_later(w) : TIME_NEVER;
 	sim_trace(w, "a%u: locks %s with handle %" PRIu64, a->index, t->path, t->number);
-	t->call = session_call(a->session, now_ns, &call);
+	t->call = sim_app_call(w, a, &call);
 }
 
 static void unlock(struct world *w, struct sim_app *a, struct locker_thread *t)
@@ -90,7 +90,7 @@ static void unlock(struct world *w, struct sim_app *a, struct locker_thread *t)
 	uint64_t id;
 
 	t->state = LOCKER_UNLOCKS;
-	id = session_call(a->session, sim_app_now(w, a), &call);
+	id = sim_app_call(w, a, &call);
 	t->call = call.unlocks ? id : 0; /* a plain Close cannot be cancelled */
 }
 

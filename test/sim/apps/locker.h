@@ -5,7 +5,7 @@
  *
  * Invariants (locker_check.c): a locker that believes it holds a lock is right; the tokens of a
  * key rise across all its nodes; no node is deleted in its lock-delay; no grant is delivered after
- * its loss. At the end no call waits, and no node or handle remains.
+ * its loss. At the end no node remains, and thus no handle.
  */
 #ifndef CHUBBY_TEST_SIM_LOCKER_H
 #define CHUBBY_TEST_SIM_LOCKER_H
@@ -56,6 +56,7 @@ bool sim_locker_done(struct world *w, struct sim_app *a, void *context, const st
 bool sim_is_lockers_node(const struct node *n);
 /* Called after the canon has grown by one command at this cell. */
 void sim_lockers_applied(struct world *w, const struct cell *c, const struct outcome *o);
-void sim_check_lockers_end(struct world *w, const struct cell *c, bool may_find_dead);
+/* Calls sim_pending() for each node of an ephemeral lock. */
+void sim_lockers_pending(struct world *w, const struct cell *c);
 
 #endif

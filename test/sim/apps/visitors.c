@@ -122,7 +122,7 @@ void sim_visitor_act(struct world *w, struct sim_app *a)
 		ask_acquire(v);
 	else
 		ask_open(a);
-	(void)session_call(a->session, sim_app_now(w, a), &r);
+	(void)sim_app_call(w, a, &r);
 	sim_app_carry_out(w, a);
 }
 

@@ -126,7 +126,7 @@ static void send(struct world *w, struct sim_app *a, struct watcher_slot *s)
 		  (int)(s - a->watcher->slots));
 	s->busy = true;
 	s->floor = w->apps->floor;
-	(void)session_call(a->session, sim_app_now(w, a), &r);
+	(void)sim_app_call(w, a, &r);
 	sim_app_carry_out(w, a);
 }
 
@@ -434,7 +434,6 @@ static void events_take(struct world *w, struct sim_app *a, struct watcher_slot 
 			  e->name.size > 0 ? (const char *)e->name.data : "",
 			  (unsigned long long)e->revision);
 		sim_scenario_told(w, a, s->view.path, e);
-		a->watcher->told_ns = w->now_ns;
 		w->apps->events++;
 		w->apps->events_lost += e->kind == WIRE_EVENT_LOST;
 		if (e->kind == WIRE_EVENT_CONTENTS_MODIFIED && w->scenario == NULL)

@@ -11,8 +11,8 @@
  * Invariants (watcher_check.c): an event names a change of the canon, after those of earlier
  * events, and never the same one twice; no read that begins later is older than the event; each
  * change of a watch is told, or covered, or a later event stands for it; this happens before any
- * answer that shows the change, and soon after the faults have stopped. The same holds for the news
- * that a lock is lost.
+ * answer that shows the change, and before the run ends. The same holds for the news that a lock
+ * is lost.
  *
  * Invariants (watcher_numbers.c): a numbered create takes effect once, and its answer names the
  * number of the node that it made; numbers grow; an ephemeral node of a multi stands while its app
@@ -82,7 +82,6 @@ struct sim_watcher {
 	struct watcher_slot slots[SLOTS];
 	const char *to_read;   /* a file of which an event has told; NULL: none */
 	struct wire_held held; /* for the KeepAlive that is being sent */
-	int64_t told_ns;       /* true time of the latest event */
 	uint32_t serial;       /* of the latest numbered create */
 	uint64_t kept;    /* number of the latest ephemeral node that it was told of; 0: none */
 	uint64_t kept_at; /* revision of that answer */
@@ -141,7 +140,8 @@ void sim_check_view(struct world *w, const struct sim_app *a, struct sim_view *v
 void sim_check_told_before(struct world *w, struct sim_app *a, const struct reply *r);
 void sim_check_path_read(struct world *w, const struct sim_app *a, const struct watcher_slot *s,
 			 const struct reply *r);
-void sim_check_watchers_end(struct world *w);
+/* Calls sim_pending() for what the watcher has not been told yet. */
+void sim_watcher_pending(struct world *w, const struct sim_app *a);
 
 /* ---- watcher_numbers.c ---------------------------------------------------------------------- */
 

@@ -154,7 +154,6 @@ void sim_capacity_app_act(struct world *w, struct sim_app *a)
 		bystander_choose(w, a, p);
 	if (p->request.kind != MESSAGE_MULTI)
 		handle = a->last_handle - (a->index != WRITER && uses_lock_handle(p));
-	p->is_calling = true;
 	gray_call(w, a, &p->request, handle);
 }
 
@@ -186,7 +185,6 @@ void sim_capacity_app_done(struct world *w, struct sim_app *a, const struct repl
 		p->handle_sizes[slot] = r->open.handle.size;
 		memcpy(p->handles[slot], r->open.handle.data, r->open.handle.size);
 	}
-	p->is_calling = false;
 	p->step++;
 	if (a->index != WRITER && p->step % STEP_COUNT == RELEASES && !capacity_has_releases(w))
 		p->step++;

@@ -12,7 +12,6 @@
  *   F4  a refusal changes nothing, and happens only if the request does not fit
  *   F5  one session adds only a little persistent data beyond the capacity, and all of the
  *       writer's sessions together leave half of the reserve
- *   F6  when the faults stop, every call is answered
  */
 #ifndef CHUBBY_TEST_SIM_CAPACITY_H
 #define CHUBBY_TEST_SIM_CAPACITY_H
@@ -28,7 +27,6 @@ struct capacity_app {
 	uint8_t handles[2][WIRE_HANDLE_MAX_BYTES]; /* by the parity of the handle's number */
 	size_t handle_sizes[2];
 	uint32_t step;
-	bool is_calling;
 };
 
 struct sim_capacity {
@@ -60,7 +58,6 @@ void sim_capacity_begin(struct world *w);
 void sim_capacity_probe(struct world *w);
 void sim_capacity_applied(struct world *w, const struct cell *c, const struct entry *e,
 			  const struct outcome *o);
-void sim_capacity_check_end(struct world *w);
 
 /* ---- apps.c */
 void sim_capacity_app_begin(struct world *w, struct sim_app *a, struct session_config *config);

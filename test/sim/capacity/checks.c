@@ -1,4 +1,4 @@
-/* Changes the capacity, and checks F2 to F6 of capacity.h. */
+/* Changes the capacity, and checks F2 to F5 of capacity.h. */
 #include "capacity/capacity.h"
 
 #define STEP_BYTES (CELL_CAPACITY_MIN_BYTES / 8)
@@ -99,16 +99,4 @@ void sim_capacity_applied(struct world *w, const struct cell *c, const struct en
 			sim_fail(w, "F4: an entry is refused although it fits");
 	}
 	k->last = now;
-}
-
-void sim_capacity_check_end(struct world *w)
-{
-	if (w->capacity == NULL)
-		return;
-	for (uint32_t i = 0; i < w->options->clients; i++) {
-		if (w->capacity->apps[i].is_calling)
-			sim_fail(w, "F6: a%u still waits for an answer", i);
-	}
-	if (w->capacity->refusals == 0)
-		sim_fail(w, "the cell never became full");
 }

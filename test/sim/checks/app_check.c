@@ -1,19 +1,10 @@
 /* Checks what apps believe and are told, against the canon. */
-#include "apps/cacher.h"
-#include "apps/locker.h"
-#include "capacity/capacity.h"
 #include "apps/watcher.h"
-#include "claims/claims.h"
-#include "lines/lines.h"
-#include "gateways/gateways.h"
 
 #include <string.h>
 
 /* A minute (MASTER_IDLE_NS) by any clock, however fast. */
 #define IDLE_NS (50 * NS_PER_S)
-/* How long an answer of a slow host may take that serves thousands. */
-#define AMONG_THOUSANDS_NS (3 * NS_PER_S)
-#define RESTORED_GRANTS_WITHIN_NS (30 * NS_PER_S)
 
 /* ---- beliefs -------------------------------------------------------------------------------- */
 
@@ -249,133 +240,4 @@ void sim_check_storage(struct world *w, const struct app_write *write)
 	s->token = write->token;
 	s->session = write->session;
 	s->mode = write->mode;
-}
-
-/* ---- the end -------------------------------------------------------------------------------- */
-
-static bool is_of_an_app(const struct world *w, struct session_id id)
-{
-	for (uint32_t i = 0; i < w->apps->count; i++) {
-		const struct sim_app *a = &w->apps->apps[i];
-
-		if (a->alive && session_identity(a->session).n == id.n)
-			return true;
-	}
-	return sim_gateways_own(w, id);
-}
-
-static bool has_visitors(const struct world *w)
-{
-	return w->apps->count > w->options->clients;
-}
-
-/* Returns whether the end of the run may find sessions of dead apps. Each new master may give them
- * some seconds more (master/master.h), and many more where thousands come back; after more than one
- * new master since the faults stopped, or a late one, the end of the run may find them. */
-static bool may_find_dead(const struct world *w, const struct cell *c)
-{
-	return has_visitors(w) || w->is_master_late ||
-	       cell_meta(c)->epoch.n > w->apps->epoch_at_calm + 1;
-}
-
-/* Checks that the sessions of dead apps have ended: the apps vanished long enough ago. A session
- * whose creation was answered to no app is an orphan, and ends like them. */
-static void check_sessions_end(struct world *w, const struct cell *c)
-{
-	const struct session *s = cell_session_after(c, (struct session_id){0});
-
-	if (may_find_dead(w, c))
-		return;
-	while (s != NULL && s->id.n <= w->apps->head_at_calm) {
-		if (!is_of_an_app(w, s->id))
-			sim_fail(w, "liveness: session %llu outlives its app",
-				 (unsigned long long)s->id.n);
-		s = cell_session_after(c, s->id);
-	}
-}
-
-/* Returns whether a lock-delay ended so late that the end of the run may find the lock's queue
- * moving. */
-static bool was_barred_late(const struct world *w, uint32_t lock)
-{
-	return w->apps->long_delay_ns[lock] > w->options->until_ns - CELL_LOCK_DELAY_DEFAULT_NS;
-}
-
-/* Returns whether the lock is in a lock-delay that cannot be over yet, or has just run out. */
-static bool is_barred(const struct world *w, uint32_t lock, const struct node *n)
-{
-	return n != NULL && n->lock != NULL && n->lock->delay_ns > 0 &&
-	       w->now_ns - time_later(w->apps->barred_ns[lock], w->elected_ns) <
-		       n->lock->delay_ns + sim_stretched(w, NS_PER_S);
-}
-
-static void still_waits(struct world *w, const struct sim_app *a, const struct app_op *op,
-			const struct cell *c)
-{
-	const struct node *n = cell_node(c, a->handles[op->node].instance);
-	const struct lock_holder *h = NULL;
-
-	if (n != NULL && n->lock != NULL && n->lock->holder_count > 0)
-		h = &n->lock->holders[0];
-	if (sim_node_letter(op->node) == 'l' && was_barred_late(w, op->node))
-		return;
-	if (has_visitors(w) && w->now_ns - op->asked_ns < AMONG_THOUSANDS_NS)
-		return;
-	if (h != NULL && !is_of_an_app(w, h->session) && may_find_dead(w, c))
-		return;
-	/* The lock-delay of such a dead holder follows the end of its session. */
-	if (sim_node_letter(op->node) == 'l' && is_barred(w, op->node, n) && may_find_dead(w, c))
-		return;
-	sim_fail(w,
-		 "liveness: a%u still waits for an answer to verb %d on %c%u, held by handle %llu "
-		 "of session %llu",
-		 a->index, (int)op->verb, sim_node_letter(op->node), sim_node_index(op->node),
-		 h == NULL ? 0 : (unsigned long long)h->handle.n,
-		 h == NULL ? 0 : (unsigned long long)h->session.n);
-}
-
-void sim_check_apps_end(struct world *w, const struct host *master)
-{
-	struct master_counters counters;
-	bool late = may_find_dead(w, master->cell), is_any_barred = false;
-	/* Each new master delays writes for one cache lease, and with them their sessions. */
-	const bool delays_writes = late && w->now_ns - w->elected_ns <
-						   cell_meta(master->cell)->cache.lease_ns;
-
-	for (uint32_t i = 0; i < w->options->clients && !delays_writes; i++) {
-		const struct sim_app *a = &w->apps->apps[i];
-
-		if (!a->alive)
-			continue;
-		for (uint32_t j = 0; j < APP_OPS_MAX; j++)
-			if (a->ops[j].used)
-				still_waits(w, a, &a->ops[j], master->cell);
-	}
-	check_sessions_end(w, master->cell);
-	sim_check_watchers_end(w);
-	if (!delays_writes)
-		sim_check_cachers_end(w);
-	sim_check_lockers_end(w, master->cell, late);
-	sim_capacity_check_end(w);
-	sim_lines_check_end(w);
-	sim_claims_check_end(w, master->cell);
-	sim_gateways_check_end(w);
-	sim_server_counters(master, &counters);
-	for (uint32_t lock = 0; lock < APP_LOCKS; lock++)
-		is_any_barred = is_any_barred || was_barred_late(w, lock);
-	late = late || is_any_barred;
-	/* Among thousands of apps some always wait for an answer. */
-	if (counters.pending > 0 && !late && !has_visitors(w))
-		sim_fail(w, "liveness: r%u still has %llu pending calls", master->id.n,
-			 (unsigned long long)counters.pending);
-	sim_history_judge(w);
-	if (w->scenario != NULL)
-		return;
-	/* The wait of a restored cell runs only while a master serves. Among crashes, it may leave
-	 * too little time for any app to ask. */
-	if (w->options->origin != NULL && w->granting_ns < RESTORED_GRANTS_WITHIN_NS)
-		return;
-	/* Grants whose answers were lost may bar the locks for the rest of the run. */
-	if (w->apps->answered == 0 || (w->apps->granted == 0 && !is_any_barred))
-		sim_fail(w, "liveness: no app was ever granted a lock");
 }

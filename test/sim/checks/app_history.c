@@ -284,15 +284,10 @@ static void effect_known(struct world *w, const struct effect *f, struct lin_op 
 		}
 		break;
 	case EFFECT_LOCK_DELAY_BEGAN:
-		w->apps->barred_ns[t->object] = w->now_ns;
-		if (f->delay_ns >= CELL_LOCK_DELAY_DEFAULT_NS)
-			w->apps->long_delay_ns[t->object] = TIME_NEVER;
 		t->verb = LIN_BAR;
 		t->shared = f->mode == LOCK_SHARED;
 		break;
 	case EFFECT_LOCK_DELAY_ENDED:
-		if (w->apps->long_delay_ns[t->object] == TIME_NEVER)
-			w->apps->long_delay_ns[t->object] = w->now_ns;
 		t->verb = LIN_UNBAR;
 		break;
 	default:

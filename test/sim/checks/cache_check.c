@@ -3,9 +3,6 @@
 
 #include <string.h>
 
-/* When the faults have stopped, a call is answered within this time. */
-#define ANSWERED_WITHIN_NS (8 * NS_PER_S)
-
 struct sim_version {
 	uint64_t revision; /* from which on it is current */
 	uint64_t values[ASPECTS];
@@ -198,22 +195,5 @@ void sim_cache_applied(struct world *w, const struct cell *c, const struct entry
 		sim_order_applied(w, a, e, o);
 		if (e->kind == ENTRY_SESSION_END && o->result.error == ERROR_OK && may_read(w, a))
 			sim_fail(w, "cache: the session of a%u ends while its cache lease runs", i);
-	}
-}
-
-void sim_check_cachers_end(struct world *w)
-{
-	for (uint32_t i = 0; i < w->options->clients; i++) {
-		const struct sim_app *a = &w->apps->apps[i];
-
-		for (uint32_t j = 0; a->alive && a->cacher != NULL && j < CACHER_THREADS; j++) {
-			const struct cacher_thread *t = &a->cacher->threads[j];
-
-			if (t->is_sent &&
-			    w->now_ns - t->asked_ns > sim_stretched(w, ANSWERED_WITHIN_NS))
-				sim_fail(w, "liveness: a%u still waits for an answer to %s of %s",
-					 i, message_kind_name(t->request.kind),
-					 sim_cached[t->read.target].path);
-		}
 	}
 }

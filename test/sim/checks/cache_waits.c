@@ -102,11 +102,12 @@ static void proposed(struct host *h, struct sim_waits *k, const struct entry *e)
 			continue;
 		w->apps->cache_waits += w->now_ns > r->arrived_true_ns && h->work.slowness == 0;
 		if (late_ns > (h->work.slowness > 0 ? BUSY_SLACK_NS : SLACK_NS))
-			sim_fail(w,
-				 "cache: r%u holds request %llu of a%u for %lld ms longer than any "
-				 "cache lease explains",
-				 h->id.n, (unsigned long long)e->number, i,
-				 (long long)(late_ns / NS_PER_MS));
+			sim_fail_bound(
+				w,
+				"cache: r%u holds request %llu of a%u for %lld ms longer than any "
+				"cache lease explains",
+				h->id.n, (unsigned long long)e->number, i,
+				(long long)(late_ns / NS_PER_MS));
 	}
 }
 

@@ -18,7 +18,6 @@
 #define CELL_CHECK_EVERY 400    /* commands between two checks of a whole cell */
 #define MASTER_CHECK_EVERY 16   /* steps between two checks of a whole master */
 #define VISITED_CHECK_FACTOR 20 /* with thousands of clients these checks take long: fewer */
-#define MASTER_WITHIN_NS (5 * NS_PER_S)
 
 struct canon_slot {
 	bool known;
@@ -374,6 +373,14 @@ void sim_check_loaded(struct host *h)
 
 /* ---- masters -------------------------------------------------------------------------------- */
 
+struct host *sim_serving(struct world *w)
+{
+	for (uint32_t i = 0; i < w->host_count; i++)
+		if (sim_host_serves(&w->hosts[i]))
+			return &w->hosts[i];
+	return NULL;
+}
+
 static void check_masters(struct host *h)
 {
 	struct world *w = h->world;
@@ -467,83 +474,7 @@ void sim_check_answered(struct world *w, uint64_t attempt)
 		sim_fail(w, "call %llu is answered twice", (unsigned long long)attempt);
 }
 
-/* ---- liveness ------------------------------------------------------------------------------- */
-
-struct host *sim_serving(struct world *w)
-{
-	for (uint32_t i = 0; i < w->host_count; i++)
-		if (sim_host_serves(&w->hosts[i]))
-			return &w->hosts[i];
-	return NULL;
-}
-
-/* Returns whether a replica is behind a log that was trimmed: perhaps it asks another one for a
- * state that is gone. */
-static bool awaits_state(const struct world *w)
-{
-	uint64_t least = UINT64_MAX, trimmed = 0;
-
-	for (uint32_t i = 0; i < w->host_count; i++) {
-		const struct host *h = &w->hosts[i];
-
-		if (h->state != HOST_UP || paxos_role(h->paxos) == PAXOS_LOST)
-			continue;
-		if (paxos_chosen(h->paxos).n < least)
-			least = paxos_chosen(h->paxos).n;
-		if (h->disk.trimmed.n > trimmed)
-			trimmed = h->disk.trimmed.n;
-	}
-	return trimmed > least;
-}
-
-void sim_check_late_lease(const struct host *from, struct host *to, const struct paxos_message *m)
-{
-	struct world *w = to->world;
-	const int64_t until_ns = sim_host_now(to) + time_later(m->lease_ns, m->wanted_ns);
-
-	if ((m->kind != PAXOS_HEARTBEAT && m->kind != PAXOS_ACCEPT) ||
-	    ballot_less(m->ballot, paxos_durable(to->paxos)->promised) ||
-	    (from->state != HOST_DOWN && paxos_role(from->paxos) == PAXOS_MASTER))
-		return;
-	w->late_lease_ns = time_later(w->late_lease_ns, sim_clock_true(&to->clock, until_ns));
-}
-
-void sim_check_slow_restart(struct host *h)
-{
-	struct world *w = h->world;
-	const int64_t wait_ns = h->disk.durable.longest_lease_ns;
-	const int64_t end_ns = sim_clock_true(&h->clock, sim_host_now(h) + wait_ns);
-
-	if (end_ns - w->now_ns > wait_ns + wait_ns / 10)
-		w->late_lease_ns = time_later(w->late_lease_ns, end_ns);
-}
-
-void sim_check_fetch(struct host *from, const struct paxos_message *m)
-{
-	/* The timeout during a burst, with the longest round trip that a replica assumes. */
-	const int64_t timeout_ns = 13500 * NS_PER_MS;
-	const struct world *w = from->world;
-
-	if (m->kind != PAXOS_LEARN || w->scenario != NULL)
-		return;
-
-	const int64_t until_ns = sim_host_now(from) + timeout_ns +
-				 2 * paxos_quorum_write_ns(from->paxos);
-	from->fetch_waits_until_ns = w->calm ? 0 : sim_clock_true(&from->clock, until_ns);
-}
-
-/* Returns whether a master was just elected, perhaps only for the next one of several changes. */
-static bool members_are_changing(const struct world *w)
-{
-	return w->changes && w->now_ns - w->elected_ns < sim_stretched(w, NS_PER_S);
-}
-
-/* Returns whether every voter is needed, and the timeouts still allow for a disk that has hung. */
-static bool awaits_slow_disk(const struct world *w)
-{
-	return w->changes && !sim_members_can_spare_one(w) && w->hung_until_ns != 0 &&
-	       w->now_ns - w->hung_until_ns < 2 * sim_stretched(w, MASTER_WITHIN_NS);
-}
+/* ---- elections and promotions --------------------------------------------------------------- */
 
 void sim_check_promotion(struct host *master, const char *note)
 {
@@ -565,78 +496,4 @@ void sim_check_candidacy(const struct host *h, const char *note)
 	if (w->distance.longest_ns > 0 && strstr(note, "no majority answered in time") != NULL &&
 	    w->now_ns - h->started_ns < 10 * w->distance.longest_ns)
 		w->excused_ns = w->now_ns;
-}
-
-void sim_check_settled(struct world *w)
-{
-	/* No election can be expected while a late message binds a replica to a former master. */
-	int64_t again_ns = w->late_lease_ns + sim_stretched(w, NS_PER_S);
-	const int64_t extended_ns = w->now_ns + sim_stretched(w, MASTER_WITHIN_NS);
-
-	/* A master is elected again after a change of members, and above the promise of a replica
-	 * that refuses it, which takes some milliseconds. A busy one may hear a moment late that
-	 * its lease goes on. */
-	if (sim_serving(w) != NULL || w->now_ns - w->served_ns <= sim_stretched(w, NS_PER_S))
-		return;
-	w->is_master_late = true;
-	if ((awaits_state(w) || members_are_changing(w) || awaits_slow_disk(w)) &&
-	    extended_ns < w->options->until_ns)
-		again_ns = extended_ns;
-	if (again_ns > w->now_ns && again_ns < w->options->until_ns)
-		sim_push(w, &(struct sim_event){.at_ns = again_ns, .kind = EVENT_SETTLED});
-	else
-		sim_fail(w, "liveness: no master %d s after the faults stopped",
-			 (int)(sim_stretched(w, MASTER_WITHIN_NS) / NS_PER_S));
-}
-
-static void check_converged(struct world *w, const struct host *master, struct host *h)
-{
-	const char *trouble;
-
-	/* A replica that restarts at this very moment is not there yet. */
-	if (h->state != HOST_UP || paxos_is_given_up(h->paxos))
-		return;
-	if (paxos_role(h->paxos) == PAXOS_UNVETTED)
-		sim_fail(w, "liveness: r%u is not vetted at the end", h->id.n);
-	/* A timer's entry may still be on its way at the last moment. */
-	if (h->applied.n < w->applied_near_end && h->fetch_waits_until_ns + NS_PER_S < w->now_ns)
-		sim_fail(w, "liveness: r%u has applied %llu at the end, the master %llu", h->id.n,
-			 (unsigned long long)h->applied.n, (unsigned long long)master->applied.n);
-	if (h->pending_count > 0)
-		sim_fail(w, "liveness: r%u still has %u pending calls", h->id.n, h->pending_count);
-	trouble = cell_invariants(h->cell);
-	if (trouble != NULL)
-		sim_fail(w, "r%u cell at the end: %s", h->id.n, trouble);
-}
-
-void sim_check_end(struct world *w)
-{
-	const struct paxos_membership *now;
-	struct host *master = sim_serving(w);
-
-	if (master == NULL) {
-		/* The run may end while the master is elected again above a higher promise. */
-		if (w->now_ns - w->served_ns > sim_stretched(w, NS_PER_S))
-			sim_fail(w, "liveness: no master at the end");
-		return;
-	}
-	if (cell_restore_wait_bars(master->cell, NULL))
-		sim_fail(w, "liveness: the restored cell still grants no locks at the end");
-	now = sim_members_of(w, w->members->known + 1);
-	for (uint32_t i = 0; i < now->count; i++) {
-		struct host *h = sim_host(w, now->members[i].replica);
-
-		/* A member that joined since may still be catching up. */
-		if (sim_member_is_there(w, &now->members[i]) && h->joined_ns <= w->settled_ns)
-			check_converged(w, master, h);
-	}
-	if (w->apps != NULL) {
-		sim_check_apps_end(w, master);
-		return;
-	}
-	for (uint32_t i = 0; i < w->options->clients; i++)
-		if (!sim_client_idle(&w->clients[i]))
-			sim_fail(w, "liveness: c%u still waits for an answer", i);
-	if (w->checker->acked_count == w->acked_at_calm)
-		sim_fail(w, "liveness: nothing was acknowledged after the faults stopped");
 }

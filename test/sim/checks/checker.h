@@ -86,19 +86,10 @@ bool sim_checker_counter_at(const struct checker *k, uint32_t counter, uint64_t 
 			    uint64_t *ret_value, uint64_t *ret_generation);
 /* Returns the host that serves as master; NULL: none does. */
 struct host *sim_serving(struct world *w);
-/* Notes the lease that `to` is about to grant, if `m` comes from a replica that no longer leads. */
-void sim_check_late_lease(const struct host *from, struct host *to, const struct paxos_message *m);
-/* Notes a restart wait that a clock prolongs by more than a tenth, far beyond the allowed drift. */
-void sim_check_slow_restart(struct host *h);
-/* Notes a request for missing slots that a fault may lose. A disk that hangs at that moment, or a
- * slow clock, can delay the retry beyond the end of the run. */
-void sim_check_fetch(struct host *from, const struct paxos_message *m);
-void sim_check_settled(struct world *w);
 /* If the master's note announces a new voter, that replica must not need a snapshot. */
 void sim_check_promotion(struct host *master, const char *note);
 /* The wait for a master restarts if the note ends a candidacy that did not know the distance. */
 void sim_check_candidacy(const struct host *h, const char *note);
-void sim_check_end(struct world *w);
 /* checker_clock.c: notes what the host's wall clock shows; checks an entry that was just
  * applied. */
 void sim_wall_clock_note(struct host *h);

@@ -1,5 +1,6 @@
 /* Checks ephemeral locks against the canon: see apps/locker.h. */
 #include "apps/locker.h"
+#include "checks/convergence.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -83,37 +84,7 @@ void sim_lockers_applied(struct world *w, const struct cell *c, const struct out
 	}
 }
 
-static bool is_idle(const struct world *w, uint32_t app)
-{
-	for (uint32_t i = 0; i < LOCKER_THREADS; i++) {
-		if (w->apps->lockers->threads[app][i].state != LOCKER_IDLE)
-			return false;
-	}
-	return true;
-}
-
-static void leftover_check(struct world *w, const struct cell *c, const struct node *n,
-			   bool may_find_dead)
-{
-	for (uint32_t i = 0; i < w->options->clients; i++) {
-		const struct sim_app *a = &w->apps->apps[i];
-
-		if (!sim_app_leased(w, a) || !is_idle(w, i))
-			continue;
-		for (struct handle_id h = {1}; h.n <= a->last_handle; h.n++) {
-			if (cell_keeps(c, n->instance, session_identity(a->session), h))
-				sim_fail(w,
-					 "a%u has handle %" PRIu64 " on %.*s, and does not know it",
-					 i, h.n, (int)n->path.size, (const char *)n->path.data);
-		}
-	}
-	if (!may_find_dead)
-		sim_fail(w, "liveness: the node of the ephemeral lock %.*s remains",
-			 (int)n->path.size, (const char *)n->path.data);
-}
-
-static void directory_check(struct world *w, const struct cell *c, const char *path,
-			    bool may_find_dead)
+static void directory_pending(struct world *w, const struct cell *c, const char *path)
 {
 	const struct node *directory = cell_node_at(c, bytes_of_text(path)), *n;
 	struct bytes name = BYTES_NONE;
@@ -121,20 +92,15 @@ static void directory_check(struct world *w, const struct cell *c, const char *p
 	while (directory != NULL && (n = cell_child_after(c, directory->instance, name)) != NULL) {
 		name = name_of(n);
 		if (sim_is_lockers_node(n))
-			leftover_check(w, c, n, may_find_dead);
+			sim_pending(w, "the node of the ephemeral lock %.*s remains",
+				    (int)n->path.size, (const char *)n->path.data);
 	}
 }
 
-void sim_check_lockers_end(struct world *w, const struct cell *c, bool may_find_dead)
+void sim_lockers_pending(struct world *w, const struct cell *c)
 {
 	if (w->apps->lockers == NULL)
 		return;
-	directory_check(w, c, "/", may_find_dead);
-	directory_check(w, c, "/k", may_find_dead);
-	for (uint32_t i = 0; i < w->options->clients && !may_find_dead; i++) {
-		if (sim_app_leased(w, &w->apps->apps[i]) && !is_idle(w, i))
-			sim_fail(w, "liveness: a%u still waits for an ephemeral lock", i);
-	}
-	if (w->apps->lockers->granted == 0 && w->options->clients > 1)
-		sim_fail(w, "liveness: no ephemeral lock was ever granted");
+	directory_pending(w, c, "/");
+	directory_pending(w, c, "/k");
 }

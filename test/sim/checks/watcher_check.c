@@ -1,11 +1,9 @@
 /* Keeps the changes of the canon, and checks against them what watchers are told. */
 #include "apps/watcher.h"
+#include "checks/convergence.h"
 
 #include <stdio.h>
 #include <string.h>
-
-/* When the faults have stopped, a change is told within this time. */
-#define TOLD_WITHIN_NS (3 * NS_PER_S)
 
 enum sim_change_kind { CREATED, WRITTEN, DELETED, LOCKED, CONTENDED };
 
@@ -14,7 +12,6 @@ struct sim_change {
 	bool is_optional; /* an event may tell it, and need not */
 	uint64_t revision, instance;
 	uint64_t generation; /* of the node after the entry */
-	int64_t at_ns;
 	char path[APP_PATH_BYTES];
 };
 
@@ -23,7 +20,6 @@ struct sim_loss {
 	uint64_t session, handle, grant;
 	uint64_t revision;
 	uint64_t epoch; /* of the master that was asked to revoke it; 0: its node was deleted */
-	int64_t at_ns;
 };
 
 /* The locks whose changes the canon has. */
@@ -69,8 +65,7 @@ static struct sim_change *change_add(struct world *w, const struct cell *c,
 	*added = (struct sim_change){.kind = kind,
 				     .revision = cell_meta(c)->revision.n,
 				     .instance = instance,
-				     .generation = n != NULL ? n->contents_generation : 0,
-				     .at_ns = w->now_ns};
+				     .generation = n != NULL ? n->contents_generation : 0};
 	CHECK(path.size < sizeof(added->path));
 	memcpy(added->path, path.data, path.size);
 	return added;
@@ -88,7 +83,6 @@ static void loss_add(struct world *w, const struct cell *c, const struct entry *
 		.grant = f->grant.revision.n,
 		.revision = cell_meta(c)->revision.n,
 		.epoch = e->kind == ENTRY_REVOKE ? e->origin_epoch.n : 0,
-		.at_ns = w->now_ns,
 	};
 }
 
@@ -463,42 +457,25 @@ void sim_check_path_read(struct world *w, const struct sim_app *a, const struct 
 			 (unsigned long long)r->revision);
 }
 
-/* Returns the newest revision that watchers must have heard of by now. */
-static uint64_t revision_due(const struct world *w)
+static void view_pending(struct world *w, const struct sim_app *a, const struct sim_view *v)
 {
 	const struct sim_changes *k = w->apps->changes;
-	int64_t due_ns = w->now_ns - sim_stretched(w, TOLD_WITHIN_NS);
-	uint64_t revision = 0;
+	uint64_t i = v->next;
 
-	for (uint64_t i = 0; i < k->count && k->changes[i].at_ns < due_ns; i++)
-		revision = k->changes[i].revision;
-	for (uint64_t i = 0; i < k->loss_count; i++) {
-		if (k->losses[i].at_ns < due_ns && k->losses[i].revision > revision)
-			revision = k->losses[i].revision;
-	}
-	return revision;
+	while (i < k->count && !is_owed(v, &k->changes[i]))
+		i++;
+	if (i < k->count)
+		sim_pending(w, "a%u watches %s, and is not told of %s at revision %llu", a->index,
+			    v->path, k->changes[i].path,
+			    (unsigned long long)k->changes[i].revision);
 }
 
-/* A distant watcher that gets a few events in each round trip may be far behind. It must go on. */
-static bool is_catching_up(const struct world *w, const struct sim_app *a)
+void sim_watcher_pending(struct world *w, const struct sim_app *a)
 {
-	return w->distance.longest_ns > 0 &&
-	       w->watch_limits.events_at_once + w->watch_limits.events_sent > 0 &&
-	       w->now_ns - a->watcher->told_ns < sim_stretched(w, TOLD_WITHIN_NS);
-}
-
-void sim_check_watchers_end(struct world *w)
-{
-	uint64_t revision = revision_due(w);
-
-	for (uint32_t i = 0; i < w->options->clients; i++) {
-		struct sim_app *a = &w->apps->apps[i];
-
-		if (a->watcher == NULL || !sim_app_leased(w, a) || is_catching_up(w, a))
-			continue;
-		check_handles(w, a, revision, "the run ended");
-		if (a->watcher->slots[SLOT_OF_PATH].state == SLOT_WATCHING)
-			sim_check_view(w, a, &a->watcher->slots[SLOT_OF_PATH].view, revision,
-				       "the run ended");
+	for (uint32_t i = 0; i <= SLOT_OF_PATH; i++) {
+		if (a->watcher->slots[i].state == SLOT_WATCHING)
+			view_pending(w, a, &a->watcher->slots[i].view);
 	}
+	if (loss_of(w, a, &a->watcher->slots[SLOT_OF_LOCK]) != NULL)
+		sim_pending(w, "a%u is not told that it has lost its lock", a->index);
 }

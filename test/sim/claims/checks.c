@@ -25,6 +25,12 @@ static void violated(struct world *w, const struct claim_name *n, const char *ru
 	sim_fail(w, "%s (job %u, id %s, %s)", rule, n->job, n->id, n->path);
 }
 
+static void exceeded(struct world *w, const struct claim_name *n, const char *rule)
+{
+	if (w->options->bounds)
+		violated(w, n, rule);
+}
+
 static bool names_equal(const struct claim_name *a, const struct claim_name *b)
 {
 	return a->job == b->job && strcmp(a->id, b->id) == 0 && strcmp(a->path, b->path) == 0;
@@ -329,7 +335,7 @@ static void absence_check(struct world *w, const struct entry *e)
 			continue;
 		for (uint32_t i = 0; i < e->claim.absent_count; i++) {
 			if (e->claim.absent[i] == r->session.n)
-				violated(w, &r->name, "C7: a waiting job is passed over");
+				exceeded(w, &r->name, "C7: a waiting job is passed over");
 		}
 	}
 	w->claims->tally.absences += e->claim.absent_count;
@@ -347,7 +353,7 @@ static void skip_check(struct world *w, const struct cell *c, const struct entry
 	if (e->claim.instance != 0)
 		k->skips_missed = 0;
 	if (k->skips_missed > SKIPS_MISSED_MAX)
-		sim_fail(w, "C5: abandoned claims block a lock one after another");
+		sim_fail_bound(w, "C5: abandoned claims block a lock one after another");
 	next = cell_claim_uncollected_at(c, cell_node(c, result->instance), 0);
 	left_ms = next != NULL ? next->claim->deadline_ms - cell_meta(c)->claim_clock_ms : 0;
 	k->skips_missed += left_ms > 0 && left_ms < ABANDONED_LEFT_MS;
@@ -383,7 +389,7 @@ void sim_claims_applied(struct world *w, const struct cell *c, const struct entr
 	skip_check(w, c, e, &o->result);
 }
 
-/* ---- liveness ------------------------------------------------------------------------------- */
+/* ---- promptness ----------------------------------------------------------------------------- */
 
 /* Returns whether a job still waits for a lock that it got long ago, without a fault or a limit. */
 static bool missed_its_grant(struct world *w, const struct claim_record *r)
@@ -426,20 +432,10 @@ void claims_check_progress(struct world *w)
 	k->probed_ns = w->now_ns;
 	for (const struct claim_record *r = k->live; r != NULL; r = r->next) {
 		if (k->healthy_ns > r->due_ns + sim_stretched(w, EXPIRY_SLACK_NS))
-			violated(w, &r->name, "C3: a claim does not expire on time");
+			exceeded(w, &r->name, "C3: a claim does not expire on time");
 		if (missed_its_grant(w, r))
-			violated(w, &r->name, "liveness: a waiting job is not told of its grant");
+			exceeded(w, &r->name, "C3: a waiting job is not told of its grant");
 		if (blocks_its_lock(w, r))
-			violated(w, &r->name, "C7: the lock waits for a job that has left");
+			exceeded(w, &r->name, "C7: the lock waits for a job that has left");
 	}
-}
-
-void sim_claims_check_end(struct world *w, const struct cell *c)
-{
-	if (w->claims == NULL)
-		return;
-	if (cell_claim_count(c) > 0)
-		sim_fail(w, "liveness: a claim cannot be released after the faults stopped");
-	if (w->gray == NULL && w->claims->tally.promises == 0)
-		sim_fail(w, "liveness: no claim was ever granted");
 }

@@ -25,6 +25,8 @@
  *   C8  A waiting call joins the queue again only if its position may have expired, or if its node
  *       was deleted and the master has seen no release or revocation before it answered.
  *
+ * The promptness in C3, C5 and C7 is checked only with --bounds.
+ *
  * The checks of ordinary locks also cover claims: FIFO order, tokens, history, events and caches.
  */
 #ifndef CHUBBY_TEST_SIM_CLAIMS_H
@@ -159,7 +161,6 @@ bool sim_claims_done(struct world *w, struct sim_app *a, void *context, const st
 /* Called after the canon has grown by one command at this cell. */
 void sim_claims_applied(struct world *w, const struct cell *c, const struct entry *e,
 			const struct outcome *o);
-void sim_claims_check_end(struct world *w, const struct cell *c);
 void claims_check_progress(struct world *w);
 /* Notes that the job relies on the grant until that true time. */
 void claim_promise(struct world *w, const struct claim_job *j, const struct wire_grant *g,

@@ -124,7 +124,7 @@ static void call(struct world *w, struct claim_job *j, struct sim_app *a)
 	j->life_ns = r.claim.life_ns;
 	j->wait_ns = r.claim.wait_ns;
 	j->place = 0;
-	j->call = session_call(a->session, now_ns, &asked);
+	j->call = sim_app_call(w, a, &asked);
 	sim_app_carry_out(w, a);
 }
 

@@ -217,8 +217,8 @@ static void check_leases(struct world *w)
 		const int64_t left_ns = session_lease_end(a->session) - sim_app_now(w, a);
 
 		if (left_ns < MASTER_LEASE_DEFAULT_NS / 4 * 3)
-			sim_fail(w, "a%u holds a lock with only %lld ms of its lease left", i,
-				 (long long)(left_ns / NS_PER_MS));
+			sim_fail_bound(w, "a%u holds a lock with only %lld ms of its lease left", i,
+				       (long long)(left_ns / NS_PER_MS));
 	}
 	if (w->now_ns + SAMPLE_EVERY_NS < fault_at_ns(w))
 		plan(w, STEP_SAMPLE, 0, w->now_ns + SAMPLE_EVERY_NS);
@@ -230,8 +230,8 @@ static void check_recovered(struct world *w)
 		const struct host *h = &w->hosts[i];
 
 		if (sim_host_serves(h) && paxos_lease_ns(h->paxos) > w->distance.lease_ns)
-			sim_fail(w, "r%u still has a lease of %lld ms", h->id.n,
-				 (long long)(paxos_lease_ns(h->paxos) / NS_PER_MS));
+			sim_fail_bound(w, "r%u still has a lease of %lld ms", h->id.n,
+				       (long long)(paxos_lease_ns(h->paxos) / NS_PER_MS));
 	}
 }
 
@@ -244,10 +244,11 @@ static void check_costs(struct world *w, uint32_t handshakes_percent, uint32_t q
 		questions += w->apps->apps[i].questions;
 	}
 	if (handshakes * 100 > w->apps->count * handshakes_percent)
-		sim_fail(w, "%u clients needed %u handshakes to return", w->apps->count,
-			 handshakes);
+		sim_fail_bound(w, "%u clients needed %u handshakes to return", w->apps->count,
+			       handshakes);
 	else if (questions * 100 > w->apps->count * questions_percent)
-		sim_fail(w, "%u clients needed %u questions to return", w->apps->count, questions);
+		sim_fail_bound(w, "%u clients needed %u questions to return", w->apps->count,
+			       questions);
 }
 
 /* Jitter may shorten a pause to a third of the least one; a quarter allows for clock drift. */
@@ -263,11 +264,11 @@ void sim_fleet_asked(struct world *w, struct sim_app *a, uint32_t host)
 		return;
 	a->asked_ns[host] = w->now_ns;
 	if (group != NULL && ++group->group_questions > GROUP_QUESTIONS_MAX)
-		sim_fail(w, "the group of a%u asks more than %d times", group->index,
-			 GROUP_QUESTIONS_MAX);
+		sim_fail_bound(w, "the group of a%u asks more than %d times", group->index,
+			       GROUP_QUESTIONS_MAX);
 	if (group == NULL && pause_ns < least_ns / 4)
-		sim_fail(w, "a%u asks a replica again after %lld ms", a->index,
-			 (long long)(pause_ns / NS_PER_MS));
+		sim_fail_bound(w, "a%u asks a replica again after %lld ms", a->index,
+			       (long long)(pause_ns / NS_PER_MS));
 }
 
 void sim_fleet_news(struct world *w, const struct sim_app *a, enum session_state state)

@@ -16,6 +16,8 @@
  *     do not ask faster when their leases run out.
  *   - FLEET_STARVED: the master's lease returns to its configured length afterwards.
  *
+ * Without --bounds, only sessions and the leases that must not run out are checked.
+ *
  * Runs need --until 90s.
  */
 #ifndef CHUBBY_SIM_FLEET_H

@@ -54,7 +54,7 @@ void zk_check_applied(struct world *w, const struct cell *c, const struct outcom
 	const char *objection;
 
 	for (uint32_t i = 0; i < o->effect_count; i++) {
-		const struct zk_state *s = zk_past_note(&all->past, w->now_ns, c, &o->effects[i]);
+		const struct zk_state *s = zk_past_note(&all->past, c, &o->effects[i]);
 
 		if (s != NULL)
 			zk_guarded_changed(w, &all->past.changes[all->past.count - 1]);
@@ -134,16 +134,6 @@ void zk_check_event(struct world *w, struct zk_client *c, enum zk_change change,
 	}
 }
 
-static void not_notified(struct world *w, const struct zk_client *c, const struct zk_node *n,
-			 const struct zk_state *s, uint64_t revision)
-{
-	if (s != NULL && s->revision <= revision)
-		sim_fail(w,
-			 "z%u is at revision %llu, and was not notified of change %d at %s at %llu",
-			 c->index, (unsigned long long)revision, s->change, n->path,
-			 (unsigned long long)s->revision);
-}
-
 /* A watch of an absent node misses one that came and went in a gap of the feed. */
 static const struct zk_state *first_owed(const struct zk_client *c, const struct zk_watch *watch,
 					 uint64_t revision)
@@ -161,17 +151,36 @@ static const struct zk_state *first_owed(const struct zk_client *c, const struct
 	return s;
 }
 
-void zk_check_notified(struct world *w, struct zk_client *c, uint64_t revision)
+const struct zk_state *zk_owed(struct world *w, struct zk_client *c, uint64_t revision,
+			       const struct zk_node **ret_node)
 {
 	const struct zk_past_change *next = followed_next(&w->gateways->past, c);
 
-	if (next != NULL)
-		not_notified(w, c, next->node, state_of(next), revision);
-	for (uint32_t i = 0; i < c->watch_count; i++) {
-		const struct zk_watch *watch = &c->watches[i];
-
-		not_notified(w, c, watch->node, first_owed(c, watch, revision), revision);
+	if (next != NULL && state_of(next)->revision <= revision) {
+		*ret_node = next->node;
+		return state_of(next);
 	}
+	for (uint32_t i = 0; i < c->watch_count; i++) {
+		const struct zk_state *s = first_owed(c, &c->watches[i], revision);
+
+		if (s != NULL && s->revision <= revision) {
+			*ret_node = c->watches[i].node;
+			return s;
+		}
+	}
+	return NULL;
+}
+
+static void notified_check(struct world *w, struct zk_client *c, uint64_t revision)
+{
+	const struct zk_node *n;
+	const struct zk_state *s = zk_owed(w, c, revision, &n);
+
+	if (s != NULL)
+		sim_fail(w,
+			 "z%u is at revision %llu, and was not notified of change %d at %s at %llu",
+			 c->index, (unsigned long long)revision, s->change, n->path,
+			 (unsigned long long)s->revision);
 }
 
 /* As in ZooKeeper, nobody is notified of a node that came and went between two connections. */
@@ -308,7 +317,7 @@ void zk_check_answer(struct world *w, struct zk_client *c, const struct zk_reque
 	if (r->opcode == ZK_SET_WATCHES2 || r->opcode == ZK_ADD_WATCH)
 		following_begins(w, c);
 	if (r->opcode != ZK_CLOSE)
-		zk_check_notified(w, c, a->zxid);
+		notified_check(w, c, a->zxid);
 	else if (c->guest->ended_ns == 0)
 		sim_fail(w, "z%u is told that it has closed its session, which lives", c->index);
 	if (r->opcode == ZK_EXISTS || r->opcode == ZK_GET_DATA || r->opcode == ZK_GET_CHILDREN)

@@ -258,13 +258,15 @@ void sim_gateways_release(struct world *w)
 
 bool sim_gateways_own(const struct world *w, struct session_id id)
 {
+	const struct zk_guest *guest = w->gateways != NULL ? zk_guest_find(w, id.n) : NULL;
+
 	for (uint32_t i = 0; i < w->options->profile->gateways; i++) {
 		const struct sim_app *a = gateway_at(w, i);
 
 		if (a->alive && session_identity(a->session).n == id.n)
 			return true;
 	}
-	return w->gateways != NULL && zk_guest_find(w, id.n) != NULL;
+	return guest != NULL && guest->client != NULL;
 }
 
 void sim_gateways_gather(const struct world *w, struct sim_gateway_tally *sum)

@@ -52,8 +52,9 @@ void sim_gateways_applied(struct world *w, const struct cell *c, const struct en
 void sim_gateways_request(struct world *w, const struct request *r);
 /* Checks that the guests of silent clients end in time. */
 void sim_gateways_probe(struct world *w);
-void sim_gateways_check_end(struct world *w);
-/* Returns whether the session is a guest, or that of a gateway that runs. */
+/* Calls sim_pending() for each client that lacks its session, an answer or an event. */
+void sim_gateways_pending(struct world *w);
+/* Returns whether the session is that of a living client, or of a gateway that runs. */
 bool sim_gateways_own(const struct world *w, struct session_id id);
 void sim_gateways_gather(const struct world *w, struct sim_gateway_tally *sum);
 

@@ -6,6 +6,7 @@
  * more than two seconds later than its timeout after the client's last bytes, unless a gateway has
  * extended its lease in order to send. Extensions add at most two thirds of the timeout.
  */
+#include "checks/convergence.h"
 #include "gateways/internal.h"
 
 #include <stdio.h>
@@ -14,8 +15,6 @@
 #define LATE_MAX_NS (2 * NS_PER_S)
 /* A Visit, a Renew that waits for another, and an end cross the longest distance so many times. */
 #define CROSSINGS 10
-/* When the faults have stopped, a request is answered and an event arrives within this time. */
-#define SERVED_WITHIN_NS (4 * NS_PER_S)
 
 struct zk_guest *zk_guest_find(const struct world *w, uint64_t id)
 {
@@ -225,36 +224,29 @@ void sim_gateways_probe(struct world *w)
 		if (g->ended_ns == 0 &&
 		    w->now_ns - since_ns >
 			    g->timeout_ns + LATE_MAX_NS + CROSSINGS * w->distance.longest_ns)
-			sim_fail(w,
-				 "session %llu has a timeout of %lld ms, and lives after %lld ms",
-				 (unsigned long long)g->id, (long long)(g->timeout_ns / NS_PER_MS),
-				 (long long)((w->now_ns - since_ns) / NS_PER_MS));
+			sim_fail_bound(
+				w, "session %llu has a timeout of %lld ms, and lives after %lld ms",
+				(unsigned long long)g->id, (long long)(g->timeout_ns / NS_PER_MS),
+				(long long)((w->now_ns - since_ns) / NS_PER_MS));
 	}
 }
 
-void sim_gateways_check_end(struct world *w)
+/* A client pings for ever, so it has been served once a request after the workload is answered. */
+static bool is_served(const struct world *w, const struct zk_client *c)
 {
-	const int64_t before_ns = w->now_ns - sim_stretched(w, SERVED_WITHIN_NS);
-	struct sim_gateways *all = w->gateways;
-	uint64_t revision = 0;
+	return zk_client_believes(w, c) && c->pending_count == 0 &&
+	       later(c->guest->asked_ns, c->guest->pinged_ns) > w->options->until_ns;
+}
 
-	if (all == NULL)
-		return;
-	for (uint32_t i = 0; i < all->past.count; i++) {
-		const struct zk_past_change *change = &all->past.changes[i];
+void sim_gateways_pending(struct world *w)
+{
+	for (uint32_t i = 0; w->gateways != NULL && i < SIM_ZK_CLIENTS; i++) {
+		struct zk_client *c = &w->gateways->clients[i];
+		const struct zk_node *n;
 
-		if (change->node->states[change->state].at_ns < before_ns)
-			revision = change->node->states[change->state].revision;
+		if (!is_served(w, c))
+			sim_pending(w, "z%u is not served", i);
+		else if (zk_owed(w, c, sim_checker_head(w->checker), &n) != NULL)
+			sim_pending(w, "z%u is not notified of a change at %s", i, n->path);
 	}
-	for (uint32_t i = 0; i < SIM_ZK_CLIENTS; i++) {
-		struct zk_client *c = &all->clients[i];
-
-		if (c->guest == NULL ||
-		    later(c->guest->asked_ns, c->guest->pinged_ns) < before_ns - c->silence_max_ns)
-			sim_fail(w, "liveness: z%u is not served at the end", i);
-		else if (c->is_connected && c->pending_count == 0)
-			zk_check_notified(w, c, revision);
-	}
-	if (all->tally.writes == 0)
-		sim_fail(w, "liveness: no write of a ZooKeeper client was ever acknowledged");
 }

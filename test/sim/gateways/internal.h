@@ -257,8 +257,9 @@ void zk_check_answer(struct world *w, struct zk_client *c, const struct zk_reque
 		     const struct zk_answer *a);
 void zk_check_event(struct world *w, struct zk_client *c, enum zk_change change,
 		    const struct zk_node *n, uint64_t zxid);
-/* Checks that the client has been notified of all changes up to that revision. */
-void zk_check_notified(struct world *w, struct zk_client *c, uint64_t revision);
+/* Returns a change up to that revision of which the client has not been notified, or NULL. */
+const struct zk_state *zk_owed(struct world *w, struct zk_client *c, uint64_t revision,
+			       const struct zk_node **ret_node);
 
 /* ---- guests.c ------------------------------------------------------------------------------- */
 

@@ -7,7 +7,7 @@
  * around a change of the master.
  *
  * In `neighbours` and `guests`, the same holds for every other client, as long as no fault hits
- * that client, its connection or its gateway.
+ * that client, its connection or its gateway. Both rules are checked only with --bounds.
  *
  * In every profile, a gap in the feed may disconnect only a client with a recursive watch whose
  * subtree has changed.
@@ -101,8 +101,8 @@ static void progress_check(struct world *w, const struct zk_client *c)
 
 	if (c->pending_count > 0 &&
 	    w->now_ns > time_later(c->pending[0].sent_ns, since_ns) + c->timeout_ns)
-		sim_fail(w, "the bystander z%u waits for an answer longer than its timeout",
-			 c->index);
+		sim_fail_bound(w, "the bystander z%u waits for an answer longer than its timeout",
+			       c->index);
 }
 
 void zk_neighbour_act(struct world *w, struct zk_client *c)
@@ -177,6 +177,6 @@ void zk_check_bystander(struct world *w, const struct zk_client *c)
 		return;
 	if (!has_own_fault(w, c) && !has_asked_too_late(w, c) && !c->connection->missed_change &&
 	    w->now_ns > w->gateways->masterless_ns + c->timeout_ns)
-		sim_fail(w, "the bystander z%u loses its connection while the master stays",
-			 c->index);
+		sim_fail_bound(w, "the bystander z%u loses its connection while the master stays",
+			       c->index);
 }

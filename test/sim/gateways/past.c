@@ -40,8 +40,7 @@ struct zk_node *zk_past_node(struct zk_past *p, struct bytes path)
 	return n;
 }
 
-static struct zk_state *state_add(struct zk_node *n, enum zk_change change, int64_t now_ns,
-				  const struct cell *c)
+static struct zk_state *state_add(struct zk_node *n, enum zk_change change, const struct cell *c)
 {
 	struct zk_state *s;
 
@@ -50,7 +49,6 @@ static struct zk_state *state_add(struct zk_node *n, enum zk_change change, int6
 	*s = s[-1];
 	s->change = change;
 	s->revision = cell_meta(c)->revision.n;
-	s->at_ns = now_ns;
 	return s;
 }
 
@@ -62,8 +60,8 @@ static void parent_note(struct zk_past *p, const struct zk_node *n, const struct
 	const uint64_t hash = bytes_hash(bytes_of_text(slash + 1));
 
 	if (path.size > 0)
-		state_add(zk_past_node(p, path), ZK_CHILDREN, s->at_ns, c)->children +=
-			s->exists ? hash : -hash;
+		state_add(zk_past_node(p, path), ZK_CHILDREN, c)->children += s->exists ? hash
+											: -hash;
 }
 
 static enum zk_change change_of(const struct effect *f)
@@ -73,8 +71,7 @@ static enum zk_change change_of(const struct effect *f)
 	return f->kind == EFFECT_NODE_DELETED ? ZK_DELETED : ZK_WRITTEN;
 }
 
-const struct zk_state *zk_past_note(struct zk_past *p, int64_t now_ns, const struct cell *c,
-				    const struct effect *f)
+const struct zk_state *zk_past_note(struct zk_past *p, const struct cell *c, const struct effect *f)
 {
 	const size_t root = strlen(SIM_ZK_ROOT);
 	const struct node *now;
@@ -86,7 +83,7 @@ const struct zk_state *zk_past_note(struct zk_past *p, int64_t now_ns, const str
 	    f->path.size <= root || memcmp(f->path.data, SIM_ZK_ROOT "/", root + 1) != 0)
 		return NULL;
 	n = zk_past_node(p, (struct bytes){f->path.data + root, f->path.size - root});
-	s = state_add(n, change_of(f), now_ns, c);
+	s = state_add(n, change_of(f), c);
 	/* No client changes a node twice by one multi, so the cell still has this state. */
 	now = cell_node(c, f->instance);
 	s->exists = now != NULL;

@@ -10,7 +10,6 @@ enum zk_change { ZK_CREATED = 1, ZK_DELETED, ZK_WRITTEN, ZK_CHILDREN };
 struct zk_state {
 	enum zk_change change; /* that led to it */
 	uint64_t revision;     /* of the whole entry */
-	int64_t at_ns;
 	bool exists;
 	uint64_t mzxid;
 	uint32_t write;    /* the number that its contents begin with */
@@ -52,7 +51,7 @@ void zk_past_release(struct zk_past *p);
 /* Returns the node, also one that has never existed. */
 struct zk_node *zk_past_node(struct zk_past *p, struct bytes path);
 /* Notes an effect, and returns the new state of its znode; NULL: it changes none. */
-const struct zk_state *zk_past_note(struct zk_past *p, int64_t now_ns, const struct cell *c,
+const struct zk_state *zk_past_note(struct zk_past *p, const struct cell *c,
 				    const struct effect *f);
 /* Returns false if the node did not look like that at any revision from `low` to `high`. */
 bool zk_past_match(const struct zk_node *n, const struct zk_sight *sight, uint64_t low,

@@ -172,7 +172,7 @@ void sim_gray_deposed(struct host *h)
 		g->stepped_down |= bit;
 		outage_extend(w);
 	} else if (w->now_ns > g->outage_until_ns) {
-		sim_fail(w, "gray: r%u steps down although no fault explains it", h->id.n);
+		sim_fail_bound(w, "gray: r%u steps down although no fault explains it", h->id.n);
 	}
 }
 
@@ -200,9 +200,9 @@ static void traffic_check(struct world *w, const struct gray_worst *worst)
 		g->payload_bytes = 0;
 	for (uint32_t i = 0; g->payload_bytes > 0 && i < w->host_count; i++) {
 		if (g->received_bytes[i] > allowed_bytes)
-			sim_fail(w, "gray: r%u receives %llu bytes for a burst of %llu", i + 1,
-				 (unsigned long long)g->received_bytes[i],
-				 (unsigned long long)g->payload_bytes);
+			sim_fail_bound(w, "gray: r%u receives %llu bytes for a burst of %llu",
+				       i + 1, (unsigned long long)g->received_bytes[i],
+				       (unsigned long long)g->payload_bytes);
 	}
 }
 
@@ -224,5 +224,6 @@ void gray_check(struct world *w)
 	    !gray_all_participate(w))
 		g->well_placed_ns = w->now_ns;
 	else if (w->now_ns - g->well_placed_ns > DISTANT_NS)
-		sim_fail(w, "gray: r%u stays master although it is too distant", master->id.n);
+		sim_fail_bound(w, "gray: r%u stays master although it is too distant",
+			       master->id.n);
 }

@@ -35,7 +35,7 @@ void gray_call(struct world *w, struct sim_app *a, struct request *r, uint64_t h
 					     .handle_number = handle_number,
 					     .context = r};
 
-	(void)session_call(a->session, sim_app_now(w, a), &call);
+	(void)sim_app_call(w, a, &call);
 	sim_app_carry_out(w, a);
 }
 
@@ -114,11 +114,12 @@ void gray_bystander_check(struct world *w)
 
 	b->bound_ns = time_later(b->bound_ns, gray_commit_bound_ns(w));
 	if (b->asked_ns != 0 && w->now_ns > time_later(b->asked_ns, outage_until_ns) + b->bound_ns)
-		sim_fail(w, "gray: the bystander has waited %lld ms, and a commit may take %lld ms",
-			 (long long)((w->now_ns - b->asked_ns) / NS_PER_MS),
-			 (long long)(b->bound_ns / NS_PER_MS));
+		sim_fail_bound(
+			w, "gray: the bystander has waited %lld ms, and a commit may take %lld ms",
+			(long long)((w->now_ns - b->asked_ns) / NS_PER_MS),
+			(long long)(b->bound_ns / NS_PER_MS));
 	/* Its lease may run out only in an outage that is allowed to be longer than the lease. */
 	if (b->step > TAKES_KEPT && w->now_ns > outage_until_ns &&
 	    !sim_app_leased(w, &w->apps->apps[GRAY_BYSTANDER]))
-		sim_fail(w, "gray: the bystander's lease has run out");
+		sim_fail_bound(w, "gray: the bystander's lease has run out");
 }

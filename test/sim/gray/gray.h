@@ -12,7 +12,8 @@
  * A disruption is an event that explains an election. It extends the outage, the time in which the
  * cell need not serve. The outage ends early when the bystander is served again.
  * Outside the outage there is no election, the bystander's lease does not run
- * out, and each of its calls is answered within the time that a commit may take.
+ * out, and each of its calls is answered within the time that a commit may take. All this
+ * is checked only with --bounds.
  */
 #ifndef CHUBBY_TEST_SIM_GRAY_H
 #define CHUBBY_TEST_SIM_GRAY_H

@@ -122,7 +122,7 @@ static void call(struct world *w, struct sim_app *a, struct lines_app *p)
 	if (p->request.kind != MESSAGE_OFFER)
 		q.handle_number = p->request.kind == MESSAGE_OPEN ? a->last_handle
 								  : p->handle_number;
-	p->call = session_call(a->session, sim_app_now(w, a), &q);
+	p->call = sim_app_call(w, a, &q);
 }
 
 void sim_lines_app_act(struct world *w, struct sim_app *a)

@@ -117,8 +117,9 @@ static void check_turn(struct host *h, const struct lines_held *served)
 		if (is_waiting_at(c, h, served->is_of_jobs) && c->began_ns != 0 &&
 		    served->began_ns - c->began_ns >
 			    error_of(w, w->now_ns - c->began_ns) + lapsed_of(h) - c->lapsed_ns)
-			sim_fail(w, "L3: r%u passes a waiter that began %" PRId64 " ms earlier",
-				 h->id.n, (served->began_ns - c->began_ns) / NS_PER_MS);
+			sim_fail_bound(w,
+				       "L3: r%u passes a waiter that began %" PRId64 " ms earlier",
+				       h->id.n, (served->began_ns - c->began_ns) / NS_PER_MS);
 	}
 }
 
@@ -226,8 +227,8 @@ static void check_offered_in_time(struct host *h, bool is_job, uint64_t number, 
 		n->excused_ns = w->now_ns;
 	due_ns = time_later(time_later(n->offered_ns, n->excused_ns) + n->take_ns, since_ns);
 	if (w->now_ns > due_ns + error_of(w, n->take_ns) + LATE_NS)
-		sim_fail(w, "L1: r%u holds a waiter, but does not offer %s %" PRIu64, h->id.n,
-			 is_job ? "job" : "slot", number);
+		sim_fail_bound(w, "L1: r%u holds a waiter, but does not offer %s %" PRIu64, h->id.n,
+			       is_job ? "job" : "slot", number);
 }
 
 static void probe_line(struct host *h, bool is_job)
@@ -258,10 +259,4 @@ void sim_lines_probe(struct world *w)
 		probe_line(&w->hosts[i], false);
 		probe_line(&w->hosts[i], true);
 	}
-}
-
-void sim_lines_check_end(struct world *w)
-{
-	if (w->lines != NULL && (w->lines->slot_offers == 0 || w->lines->job_offers == 0))
-		sim_fail(w, "liveness: no slot or no job was ever offered");
 }

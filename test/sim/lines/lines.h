@@ -11,6 +11,8 @@
  *   L4  A job in backoff is not offered.
  *   L5  A new master serves no waiter during LINE_GATHER_NS, so L3 covers all that return by then.
  *
+ * L1 and L3 are checked only with --bounds.
+ *
  * Backoffs are counted on the wall clock, so here the wall clocks drift, but never jump.
  */
 #ifndef CHUBBY_SIM_LINES_H
@@ -102,6 +104,5 @@ void sim_lines_applied(struct world *w, const struct cell *c, const struct entry
 		       const struct outcome *o);
 void sim_lines_host_idle(const struct host *h);
 void sim_lines_probe(struct world *w);
-void sim_lines_check_end(struct world *w);
 
 #endif

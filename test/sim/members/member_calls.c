@@ -15,7 +15,6 @@
 #define NOT_MASTER_PAUSE_NS (100 * NS_PER_MS)
 #define GIVE_UP_NS (40 * NS_PER_S)
 #define SETTLED_NS (5 * NS_PER_S) /* time for a master that knows which member is gone */
-#define QUIET_NS (14 * NS_PER_S)  /* no new attempts so long before the end */
 #define REPLY_MAX_BYTES ((size_t)1 << 20)
 
 /* The number of a call at a replica: this bit, the caller, the attempt. */
@@ -202,18 +201,15 @@ static void wake(struct world *w, uint32_t who, uint64_t attempt)
 						.number = call_of(who, attempt)});
 		e->target = (e->target + 1) % w->host_count;
 	}
-	/* Near the end no member changes any more: each new master would give the sessions of dead
-	 * apps some more time. */
-	if (w->now_ns < e->until_ns && (who < CALL_OF_TRANSFER || !w->calm) &&
-	    w->now_ns < w->options->until_ns - sim_stretched(w, QUIET_NS)) {
-		ask(w, who);
-		return;
-	}
 	if (w->now_ns >= e->until_ns && w->masterless_ns < e->began_ns &&
 	    w->now_ns - w->young_ns > sim_stretched(w, SETTLED_NS))
-		sim_fail(w,
-			 "liveness: there is a master, and a call about members came to nothing");
-	over(w, who, ERROR_DEADLINE_EXCEEDED, NULL);
+		sim_fail_bound(
+			w, "liveness: there is a master, and a call about members came to nothing");
+	/* When the faults have stopped, a change of members must be answered in the end. */
+	if (w->calm ? who < CALL_OF_TRANSFER : w->now_ns < e->until_ns)
+		ask(w, who);
+	else
+		over(w, who, ERROR_DEADLINE_EXCEEDED, NULL);
 }
 
 void sim_member_call_event(struct world *w, struct sim_event *e)

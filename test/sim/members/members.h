@@ -29,7 +29,7 @@ struct sim_member_call {
 	uint8_t life[WIRE_INCARNATION_BYTES];
 	uint64_t attempt;
 	uint32_t target;            /* the host that is asked */
-	int64_t began_ns, until_ns; /* the caller gives up at `until_ns` */
+	int64_t began_ns, until_ns; /* during faults, the caller gives up at `until_ns` */
 };
 
 #define CALL_OF_OPERATOR MEMBERS_MAX            /* those before it belong to hosts, by index */

@@ -132,5 +132,6 @@ void sim_replace_act(struct world *w)
 void sim_replace_check(struct world *w)
 {
 	if (w->options->profile->replaces && w->members->rounds == 0)
-		sim_fail(w, "liveness: when the faults stop, not all members have been replaced");
+		sim_fail_bound(
+			w, "liveness: when the faults stop, not all members have been replaced");
 }

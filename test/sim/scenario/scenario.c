@@ -6,6 +6,7 @@
 #include "apps/cacher.h"
 #include "apps/pruner.h"
 #include "apps/watcher.h"
+#include "checks/convergence.h"
 #include "scenario/scenario.h"
 
 #include <errno.h>
@@ -14,7 +15,7 @@
 #include <string.h>
 
 #define UNTIL_NS (10 * NS_PER_S) /* how long "until" waits at most */
-#define AFTER_NS (15 * NS_PER_S) /* from the end of the script to the end of the run */
+#define AFTER_NS (15 * NS_PER_S) /* from the end of the script to that of the workload */
 #define WIND_DOWN_NS (9 * NS_PER_S)
 #define LINE_BYTES 256
 #define SCRIPT_MAX_BYTES ((size_t)1 << 20)
@@ -100,8 +101,7 @@ static void finish(struct sim_scenario *s)
 						.process = w->apps->apps[i].life});
 	while (!w->failed && step(s, s->options.until_ns))
 		;
-	if (!w->failed)
-		sim_check_end(w);
+	sim_converge(w);
 }
 
 /* ---- lines ---------------------------------------------------------------------------------- */
@@ -209,6 +209,8 @@ static bool setting(struct sim_scenario *s, struct words *t)
 		return words_time(t, &s->options.lease_ns);
 	if (words_next_is(t, "waiting") && t->at < t->count)
 		return sscanf(words_take(t), "%u", &s->cache_limits.waiting) == 1;
+	if (words_next_is(t, "pending") && t->at < t->count)
+		return sscanf(words_take(t), "%u", &s->limits.pending) == 1;
 	if (words_next_is(t, "batch") && t->at < t->count)
 		return sscanf(words_take(t), "%u", &s->batch_max) == 1;
 	if (words_next_is(t, "rest"))
@@ -317,6 +319,7 @@ static void scenario_init(struct sim_scenario *s, const struct sim_options *opti
 	s->options.clients = SCENARIO_APPS;
 	s->options.replicas = 5;
 	s->options.spares = 0;
+	s->options.bounds = true;
 	s->options.until_ns = 3000 * NS_PER_S;
 	s->first_seed = s->last_seed = 1;
 	for (uint32_t i = 0; i < SCENARIO_APPS; i++) {

@@ -4,8 +4,8 @@
  *
  * The lines of a script are commands; an indented line below a command is what happened in it, as
  * recorded (scenario.c). Numbers that a run makes up are told in the order in which they appear:
- * "token 2", "epoch 1". All of the checker's invariants hold in a scenario too, and it ends like
- * every run: the faults stop, a master comes within its bound, all waiting calls are served.
+ * "token 2", "epoch 1". All of the checker's invariants and bounds hold in a scenario too, and it
+ * ends like every run: the faults stop, and the world must converge.
  */
 #ifndef CHUBBY_TEST_SIM_SCENARIO_H
 #define CHUBBY_TEST_SIM_SCENARIO_H
@@ -90,6 +90,7 @@ struct sim_scenario {
 	struct world *world;
 	struct sim_options options;
 	struct sim_profile profile;
+	struct master_limits limits;
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;
 	uint32_t batch_max;

@@ -55,7 +55,7 @@ static void send(struct sim_scenario *s, struct sim_app *a, struct app_op *op, i
 	r.handle_number = a->handles[op->node].number.n;
 	if (within_ns > 0)
 		r.deadline_ns = sim_app_now(w, a) + within_ns;
-	op->call = session_call(a->session, sim_app_now(w, a), &r);
+	op->call = sim_app_call(w, a, &r);
 	sim_app_carry_out(w, a);
 }
 
@@ -136,7 +136,7 @@ static bool claim(struct sim_scenario *s, struct sim_app *a, struct words *t)
 				      .mode = WIRE_LOCK_EXCLUSIVE,
 				      .life_ns = CLAIM_NS,
 				      .wait_ns = CLAIM_NS};
-	j->call = session_call(a->session, sim_app_now(w, a), &asked);
+	j->call = sim_app_call(w, a, &asked);
 	sim_app_carry_out(w, a);
 	return true;
 }

@@ -1,5 +1,6 @@
 /* Reads the words of a scenario's lines. */
 #include "apps/cacher.h"
+#include "claims/claims.h"
 #include "scenario/scenario.h"
 
 #include <stdio.h>
@@ -257,6 +258,8 @@ static bool app_condition(struct sim_scenario *s, const struct sim_app *a, struc
 		*ret_true = a->alive && a->handles[node].busy && a->handles[node].acquires;
 	else if (strcmp(word, "knows") == 0 && words_host(s, t, &h))
 		*ret_true = app_knows(a, h);
+	else if (strcmp(word, "claimed") == 0 && s->world->claims != NULL)
+		*ret_true = s->world->claims->jobs[a->index % CLAIM_JOBS].token != 0;
 	else if (strcmp(word, "idle") == 0)
 		*ret_true = app_idle(a);
 	else if (strcmp(word, "safe") == 0)

@@ -6,7 +6,7 @@
 /* Each such distance adds the time of a cell in one place. */
 #define STRETCH_EVERY_MS 100
 /* A longer run cannot be stretched: the clocks of hosts end after an hour. */
-#define STRETCHED_RUN_MAX_NS (800 * NS_PER_S)
+#define STRETCHED_RUN_MAX_NS (750 * NS_PER_S)
 
 #define WINDOW_FIRST_BYTES (14 << 10)
 #define WINDOW_MAX_BYTES (1 << 20)

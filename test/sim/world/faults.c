@@ -245,7 +245,6 @@ static void slow_disk(struct world *w)
 	if (h == NULL)
 		return;
 	h->disk.slow_until_ns = w->now_ns + rng_between(&w->fault_rng, NS_PER_MS, 4 * NS_PER_S);
-	w->hung_until_ns = time_later(w->hung_until_ns, h->disk.slow_until_ns);
 	sim_trace(w, "r%u: its disk hangs", h->id.n);
 }
 
@@ -404,7 +403,6 @@ void sim_faults_calm(struct world *w)
 	sim_trace(w, "the faults stop");
 	sim_replace_check(w);
 	w->calm = true;
-	w->acked_at_calm = sim_checker_acked_count(w->checker);
 	sim_net_calm(w);
 	sim_gray_calm(w);
 	if (w->apps != NULL)

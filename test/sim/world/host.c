@@ -245,7 +245,6 @@ static void on_message(struct host *h, struct sim_event *e)
 	struct codec_frame frame = {.message_count = 1, .messages = m};
 
 	sim_memory_delivered(&h->world->hosts[e->source], h, m);
-	sim_check_late_lease(&h->world->hosts[e->source], h, m);
 	sim_mutate_received(h, e->source, m);
 	engine_peer_frame(h->engine, sim_host_time(h), h->world->hosts[e->source].id, &frame);
 	sim_host_drain(h);

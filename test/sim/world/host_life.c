@@ -141,7 +141,6 @@ void sim_host_start(struct host *h)
 				    (w->now_ns - sim_host_now(h)) / NS_PER_MS;
 	if (w->options->profile->rolls_all_back)
 		sim_rollback_set_clock(h);
-	sim_check_slow_restart(h);
 	sim_hash(w, h->index, h->process, h->disk.newest.n);
 	sim_trace(w,
 		  "r%u starts, life %u: promised %llu.%u, state %llu, chosen %llu, newest %llu%s",
@@ -321,7 +320,6 @@ void sim_host_join(struct host *h, const struct reply *r, struct incarnation lif
 				   r->join.members.size};
 	h->disk.identity = id;
 	h->spare = false;
-	h->joined_ns = h->world->now_ns;
 	sim_host_state_reset(h);
 	sim_trace(h->world, "r%u joins the cell", h->id.n);
 	sim_host_start(h);

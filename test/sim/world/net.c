@@ -127,7 +127,6 @@ void sim_net_send(struct host *from, struct replica_id to_id, const struct paxos
 		  paxos_kind_name(m->kind), (unsigned long long)m->ballot.round,
 		  m->ballot.replica.n, (unsigned long long)m->slot.n,
 		  (unsigned long long)m->chosen.n);
-	sim_check_fetch(from, m);
 	if (w->net.cut[from->index][to->index] > 0 || sim_scenario_holds(from, to, m))
 		return;
 	if (!w->calm && rng_chance(&w->net_rng, w->net.loss_ppm))

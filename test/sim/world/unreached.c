@@ -71,7 +71,7 @@ static void new_clients_check(struct world *w, struct host *h)
 	    sim_host_now(h) < master_stays_until(engine_master(h->engine), sim_host_now(h)))
 		h->wanted_ns = w->now_ns;
 	if (w->now_ns - h->wanted_ns > sim_stretched(w, NEW_NOTICED_NS))
-		sim_fail(w, "r%u leads on, though new clients cannot reach it", h->id.n);
+		sim_fail_bound(w, "r%u leads on, though new clients cannot reach it", h->id.n);
 }
 
 /* Asks a follower for the master, as a client that no application stands for: nobody takes the
@@ -112,7 +112,7 @@ void sim_unreached_check(struct world *w)
 		    w->now_ns >= h->unreached_until_ns || !clients_search(w))
 			h->searched_ns = w->now_ns;
 		if (w->now_ns - h->searched_ns > sim_stretched(w, NOTICED_NS))
-			sim_fail(w, "r%u leads on, though no client reaches it", h->id.n);
+			sim_fail_bound(w, "r%u leads on, though no client reaches it", h->id.n);
 		new_clients_check(w, h);
 		misconfigured_client_asks(w, h);
 	}

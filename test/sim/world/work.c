@@ -258,8 +258,8 @@ static void turn_length_check(struct host *h)
 	int64_t now_ns = sim_host_now(h), began_ns = h->work.began_ns;
 
 	if (now_ns - began_ns > TURN_MAX_NS)
-		sim_fail(h->world, "r%u: a turn of its loop took %lld ms", h->id.n,
-			 (long long)((now_ns - began_ns) / NS_PER_MS));
+		sim_fail_bound(h->world, "r%u: a turn of its loop took %lld ms", h->id.n,
+			       (long long)((now_ns - began_ns) / NS_PER_MS));
 }
 
 static void turn_end(struct host *h)
@@ -334,6 +334,7 @@ void sim_work_sent(struct host *h, const struct paxos_message *m)
 		(SIM_HEARTBEATS - 1) * sizeof(w->heartbeats_ns[0]));
 	w->heartbeats_ns[SIM_HEARTBEATS - 1] = now_ns;
 	if (w->heartbeats_ns[0] != 0 && now_ns - w->heartbeats_ns[0] > m->lease_ns)
-		sim_fail(h->world, "r%u leads, and its last %d heartbeats took %lld ms", h->id.n,
-			 SIM_HEARTBEATS, (long long)((now_ns - w->heartbeats_ns[0]) / NS_PER_MS));
+		sim_fail_bound(h->world, "r%u leads, and its last %d heartbeats took %lld ms",
+			       h->id.n, SIM_HEARTBEATS,
+			       (long long)((now_ns - w->heartbeats_ns[0]) / NS_PER_MS));
 }

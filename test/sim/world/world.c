@@ -1,5 +1,6 @@
 #include "apps/cacher.h"
 #include "capacity/capacity.h"
+#include "checks/convergence.h"
 #include "apps/watcher.h"
 #include "apps/reaper.h"
 #include "claims/claims.h"
@@ -18,9 +19,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The faults stop this long before the end. */
+/* The faults stop this long before the workload ends. */
 #define CALM_BEFORE_END_NS (15 * NS_PER_S)
-#define SETTLE_NS (5 * NS_PER_S)
 #define PROBE_MAX_NS (100 * NS_PER_MS)
 #define SMALL_LIMIT_PPM 150000 /* share of the seeds in which one limit of the master is small */
 #define SHORT_LOGS_PPM 250000  /* share of the seeds with a small keep-slots */
@@ -107,8 +107,6 @@ static void probe(struct world *w)
 		if (!sim_host_serves(&w->hosts[i]))
 			continue;
 		sim_check_read(&w->hosts[i], sim_checker_acked_revision(w->checker));
-		if (!cell_restore_wait_bars(w->hosts[i].cell, NULL))
-			w->granting_ns += PROBE_MAX_NS / 2;
 		w->served_ns = w->now_ns;
 		if (w->now_ns - w->hosts[i].started_ns < YOUNG_NS)
 			w->young_ns = w->now_ns;
@@ -126,8 +124,8 @@ static void probe(struct world *w)
 		w->masterless_ns = w->now_ns;
 	if (bound_ns > 0 && w->now_ns - w->served_ns > bound_ns &&
 	    w->now_ns - w->excused_ns > bound_ns)
-		sim_fail(w, "liveness: no master for longer than %d ms",
-			 (int)(bound_ns / NS_PER_MS));
+		sim_fail_bound(w, "liveness: no master for longer than %d ms",
+			       (int)(bound_ns / NS_PER_MS));
 	sim_push(w, &(struct sim_event){.at_ns = w->now_ns +
 						 rng_between(&w->host_rng, 1, PROBE_MAX_NS),
 					.kind = EVENT_PROBE});
@@ -143,19 +141,6 @@ static void resume(struct host *h, uint32_t process)
 {
 	if (h->state == HOST_PAUSED && h->process == process)
 		sim_host_resume(h);
-}
-
-static void settled(struct world *w)
-{
-	w->settled_ns = w->now_ns;
-	sim_check_settled(w);
-}
-
-static void near_end(struct world *w)
-{
-	for (uint32_t i = 0; i < w->host_count; i++)
-		if (w->hosts[i].applied.n > w->applied_near_end)
-			w->applied_near_end = w->hosts[i].applied.n;
 }
 
 static void handle(struct world *w, struct sim_event *e)
@@ -183,12 +168,6 @@ static void handle(struct world *w, struct sim_event *e)
 		break;
 	case EVENT_CALM:
 		sim_faults_calm(w);
-		break;
-	case EVENT_SETTLED:
-		settled(w);
-		break;
-	case EVENT_NEAR_END:
-		near_end(w);
 		break;
 	case EVENT_PROBE:
 		probe(w);
@@ -320,6 +299,8 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	w->batch_max = scenario != NULL ? scenario->batch_max : batch_max_draw(&root);
 	if (options->draws_limits)
 		limits_draw(w, rng_next(&root));
+	else if (scenario != NULL)
+		w->limits = scenario->limits;
 	if (scenario == NULL)
 		sim_watch_limits_draw(w);
 	else
@@ -378,15 +359,10 @@ bool sim_world_step(struct world *w, int64_t limit_ns)
 
 void sim_world_calm_schedule(struct world *w)
 {
-	int64_t until_ns = w->options->until_ns,
-		calm_ns = until_ns - sim_stretched(w, CALM_BEFORE_END_NS);
+	const int64_t calm_ns = w->options->until_ns - sim_stretched(w, CALM_BEFORE_END_NS);
 
 	CHECK(calm_ns >= w->now_ns);
 	sim_push(w, &(struct sim_event){.at_ns = calm_ns, .kind = EVENT_CALM});
-	sim_push(w, &(struct sim_event){.at_ns = calm_ns + sim_stretched(w, SETTLE_NS),
-					.kind = EVENT_SETTLED});
-	sim_push(w, &(struct sim_event){.at_ns = until_ns - sim_stretched(w, NS_PER_S),
-					.kind = EVENT_NEAR_END});
 }
 
 void sim_world_prepare(struct world *w, const struct sim_options *options, uint64_t seed)
@@ -415,13 +391,7 @@ void sim_world_run(struct world *w, const struct sim_options *options, uint64_t 
 	options = w->options;
 	while (!w->failed && w->undetectable == 0 && sim_world_step(w, options->until_ns))
 		;
-	/* A change of members may come into force at the last moment: its master must then be
-	 * elected again. */
-	while (w->changes && !w->failed && w->undetectable == 0 && sim_serving(w) == NULL &&
-	       sim_world_step(w, options->until_ns + sim_stretched(w, NS_PER_S)))
-		;
-	if (!w->failed && w->undetectable == 0)
-		sim_check_end(w);
+	sim_converge(w);
 	sim_hash(w, w->steps, w->attempts, w->failed);
 }
 

@@ -165,6 +165,7 @@ void make(struct simulated_cell *c, uint32_t count)
 		.profile = &c->profile,
 		.replicas = count,
 		.until_ns = FOR_EVER_NS,
+		.bounds = true,
 		.distance_is_given = true,
 		.distance_ns = c->distance_ns,
 		.lease_ns = LEASE_NS,
