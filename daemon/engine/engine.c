@@ -138,6 +138,8 @@ static struct paxos_config paxos_configuration(const struct engine *e)
 		.heartbeat_ns = c->heartbeat_ns,
 		.drift_ppm = c->drift_ppm,
 		.stall_ns = STALL_NS,
+		.part_bytes = c->part_bytes,
+		.chunk_bytes = c->chunk_bytes,
 		.stand_back_ns = c->stand_back ? PAXOS_ROTATION_NS : 0,
 	};
 
@@ -155,6 +157,7 @@ static struct master *master_start(const struct engine *e, int64_t now_ns, bool 
 		.watch_limits = e->config.watch_limits,
 		.cache_limits = e->config.cache_limits,
 		.batch_max = e->config.batch_max,
+		.visits_max = e->config.visits_max,
 		.audit = e->config.audit,
 		.started_ns = now_ns,
 		.may_be_rolled_back = may_be_rolled_back,

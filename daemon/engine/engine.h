@@ -65,8 +65,10 @@ struct engine_config {
 	struct master_limits limits;
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;
-	uint32_t batch_max; /* see struct master_config */
-	bool audit;         /* make audit records: see `audit_records` */
+	uint32_t batch_max;               /* see struct master_config */
+	uint32_t visits_max;              /* likewise */
+	uint32_t part_bytes, chunk_bytes; /* see struct paxos_config */
+	bool audit;                       /* make audit records: see `audit_records` */
 	const char *version;
 	/* Address at which clients reach this replica; NULL: as `members` says. */
 	const char *advertise;

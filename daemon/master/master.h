@@ -300,7 +300,8 @@ struct master_config {
 	int32_t drift_ppm; /* bound of the clock's rate error, by which the claim clock is slowed */
 	/* Above this number leases get longer; 0: MASTER_STRETCH_SESSIONS. */
 	uint32_t stretch_sessions;
-	uint32_t batch_max; /* most steps in the batch of an entry; 0: CELL_BATCH_MAX */
+	uint32_t batch_max;  /* most steps in the batch of an entry; 0: CELL_BATCH_MAX */
+	uint32_t visits_max; /* for the simulator; see visits_at_once() */
 	struct master_limits limits;
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;

@@ -219,6 +219,15 @@ struct inbound {
 	const struct client_past *past;
 };
 
+/* Returns how many sessions, locks or claims one part of a longer visit handles. The simulator
+ * lowers the usual number, so that its few clients need several parts. */
+static inline uint32_t visits_at_once(const struct master *m, uint32_t usual)
+{
+	const uint32_t most = m->config.visits_max;
+
+	return most != 0 && most < usual ? most : usual;
+}
+
 /* ---- dispatch.c: the checks that all requests share */
 /* Handles a request while this replica serves. */
 void request_serve(struct master *m, struct inbound *in);

@@ -28,7 +28,7 @@ bool takeover_is_over(const struct takeover *t)
 
 static bool sessions_continue(struct master *m)
 {
-	for (uint32_t i = 0; i < SESSIONS_IN_A_TICK; i++) {
+	for (uint32_t i = 0; i < visits_at_once(m, SESSIONS_IN_A_TICK); i++) {
 		const struct session *s = cell_session_after(m->cell, m->takeover.session);
 
 		if (s == NULL || s->id.n > m->takeover.revision.n)
@@ -41,7 +41,7 @@ static bool sessions_continue(struct master *m)
 
 static bool locks_continue(struct master *m)
 {
-	for (uint32_t i = 0; i < LOCKS_IN_A_TICK; i++) {
+	for (uint32_t i = 0; i < visits_at_once(m, LOCKS_IN_A_TICK); i++) {
 		const struct node *n = cell_locked_after(m->cell, m->takeover.lock);
 
 		if (n == NULL || n->instance > m->takeover.revision.n)

@@ -107,6 +107,8 @@ void acceptor_send_tail(struct paxos *p, uint32_t to, uint64_t after, struct slo
 			const struct paxos_message *like)
 {
 	const size_t total_bytes = tail_bytes_from(p, first);
+	const size_t most_bytes = p->config.part_bytes != 0 ? p->config.part_bytes
+							    : PROMISE_PART_BYTES;
 	const bool is_bulk = total_bytes > 2 * FLOW_PACKET_BYTES;
 
 	if (is_bulk && tail_is_under_way(p, to, after, total_bytes, like))
@@ -126,7 +128,7 @@ void acceptor_send_tail(struct paxos *p, uint32_t to, uint64_t after, struct slo
 		if (n < first.n)
 			continue;
 		size_t more_bytes = value_bytes(e->value).size;
-		if (part->accepted_count > 0 && size_bytes + more_bytes > PROMISE_PART_BYTES) {
+		if (part->accepted_count > 0 && size_bytes + more_bytes > most_bytes) {
 			struct slot last = part->accepted[part->accepted_count - 1].slot;
 			part = tail_part(p, to, after, slot_next(last), like, is_bulk);
 			part->part = ++number;

@@ -119,7 +119,7 @@ static void fetch_ask_log(struct paxos *p, uint32_t member, struct slot bound)
 
 	m->slot = compares ? p->durable.chosen : slot_next(p->durable.chosen);
 	m->bound = bound;
-	m->part = f->chunk_bytes;
+	m->part = p->config.chunk_bytes != 0 ? p->config.chunk_bytes : f->chunk_bytes;
 	f->asked_slot = m->slot;
 	/* The peer may have to write its watermark first. A slow minority is not waited for. */
 	f->deadline_ns = paxos_after(p, f->timeout_ns + 2 * paxos_quorum_write_ns(p),

@@ -122,6 +122,9 @@ struct paxos_config {
 	/* Time after the start in which this replica leaves mastership to others, if they can lead:
 	 * 0, or some seconds after a storage error. */
 	int64_t stand_back_ns;
+	/* For the simulator: most bytes of values in a part of a promise or a recall, and in an
+	 * answer to LEARN. Each has one value at least. 0: the usual size. */
+	uint32_t part_bytes, chunk_bytes;
 	/* The members as of the newest slot that is known as chosen. A replica that is no member
 	 * learns what is chosen, and waits. */
 	struct paxos_history history;

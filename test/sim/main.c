@@ -136,9 +136,10 @@ static void replay_prepare(const struct arguments *a, uint64_t seed)
 			 (int)(o->distance_ns / NS_PER_MS));
 	snprintf(replay_command, sizeof(replay_command),
 		 "%s --seed %" PRIu64 " --profile %s --until %ds --replicas %u --spares %u "
-		 "--clients %u%s%s%s%s",
+		 "--clients %u%s%s%s%s%s",
 		 PROGRAM, seed, o->profile->name, (int)(o->until_ns / NS_PER_S), o->replicas,
-		 o->spares, o->clients, distance, o->bounds ? " --bounds" : "", mutant, expect);
+		 o->spares, o->clients, distance, o->tiny_parts ? " --tiny-parts" : "",
+		 o->bounds ? " --bounds" : "", mutant, expect);
 }
 
 static void failovers_gather(struct tally *t, const struct world *w)
@@ -320,7 +321,7 @@ static int usage(void)
 	fprintf(stderr,
 		"usage: sim --seed N | --seeds A..B  [--until 60s] [--profile P] [--trace]\n"
 		"           [--replicas N] [--spares N] [--clients N] [--distance MS]\n"
-		"           [--bounds] [--mutant N [--expect PATTERN]]\n"
+		"           [--tiny-parts] [--bounds] [--mutant N [--expect PATTERN]]\n"
 		"       sim --scenario FILE [--trace] [--mutant N [--expect PATTERN]]\n"
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
 		"          replace rollback spoilt unreached transfer gateways guests\n"
@@ -329,6 +330,7 @@ static int usage(void)
 		"          of the cell alone: bare calm liar busy wild power restore\n"
 		"          restore-twice restore-aged limits\n"
 		"--until is the end of the workload, at least 20s.\n"
+		"--tiny-parts splits messages and the visits of a master into tiny parts.\n"
 		"--bounds also checks latency, cost and fairness; scenarios always do.\n"
 		"With --mutant, status 0 means that the bug was caught.\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {
@@ -440,6 +442,9 @@ static bool option_parse(struct arguments *a, int option, const char *text)
 	case 'b':
 		o->bounds = true;
 		return true;
+	case 'P':
+		o->tiny_parts = true;
+		return true;
 	case 't':
 		o->trace = true;
 		return true;
@@ -461,6 +466,7 @@ static bool arguments_parse(int argc, char **argv, struct arguments *a)
 		{"mutant", required_argument, NULL, 'm'},
 		{"expect", required_argument, NULL, 'e'},
 		{"bounds", no_argument, NULL, 'b'},
+		{"tiny-parts", no_argument, NULL, 'P'},
 		{"trace", no_argument, NULL, 't'},
 		{"replicas", required_argument, NULL, 'r'},
 		{"spares", required_argument, NULL, 'x'},

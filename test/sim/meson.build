@@ -95,6 +95,9 @@ foreach profile, row : fixed_seeds
   endif
 endforeach
 
+test('sim-tiny-parts', sim_exe, suite: ['sim', 'slow'], timeout: 300,
+  args: ['--bounds', '--profile', 'chaos', '--tiny-parts', '--seeds', sanitized ? '1..2' : '1..10'])
+
 # Every commit gets new seeds.
 if not sanitized
   test('sim-new-seeds', find_program('soak'), args: [sim_exe, '--jobs', '2'],

@@ -150,6 +150,7 @@ struct sim_options {
 	uint32_t spares;            /* hosts that may join them; 0: the members stay */
 	int64_t until_ns;
 	bool draws_limits;      /* the seed may make the master's limits small */
+	bool tiny_parts;        /* tiny_limits.h */
 	bool distance_is_given; /* otherwise the seed decides */
 	int64_t distance_ns;    /* between any two hosts, in each direction */
 	int64_t lease_ns;       /* 0: as the distance needs */
@@ -422,6 +423,7 @@ struct sim_net {
 	struct sim_slowness congested, starved;
 	/* When each connection has sent all that it was given: [from][to][is bulk]. */
 	int64_t free_ns[MEMBERS_MAX][MEMBERS_MAX][2];
+	int64_t part_ns[MEMBERS_MAX][MEMBERS_MAX]; /* when the latest tiny part arrives */
 };
 
 /* Queues a message on a link that takes byte_ns per byte. Returns the time until it is sent. */
@@ -521,9 +523,10 @@ struct world {
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;
 	uint32_t batch_max;
-	int64_t cache_terms_ns[MEMBERS_MAX]; /* length of the cache leases of each host */
-	uint32_t cachers_ppm;                /* share of the lives of apps that cache */
-	uint32_t host_count;                 /* the first members, then spares */
+	uint32_t visits_max, part_bytes, chunk_bytes; /* tiny_limits.h; 0: as usual */
+	int64_t cache_terms_ns[MEMBERS_MAX];          /* length of the cache leases of each host */
+	uint32_t cachers_ppm;                         /* share of the lives of apps that cache */
+	uint32_t host_count;                          /* the first members, then spares */
 	struct host hosts[MEMBERS_MAX];
 	struct sim_members *members; /* owned; members.h */
 	struct sim_state backup;     /* slot 0: no backup was taken */

@@ -124,7 +124,7 @@ void terms_wake_some(struct master *m)
 {
 	struct master_cache *c = &m->cache;
 
-	for (uint32_t i = 0; c->wakes && i < SESSIONS_AT_ONCE; i++) {
+	for (uint32_t i = 0; c->wakes && i < visits_at_once(m, SESSIONS_AT_ONCE); i++) {
 		const struct session *s = cell_session_after(m->cell, c->woken_until);
 
 		c->wakes = s != NULL;

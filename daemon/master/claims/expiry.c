@@ -68,7 +68,8 @@ static void expiry_propose(struct master *m, const struct moment *at)
 	struct entry e = {.kind = ENTRY_CLAIM_CLOCK, .guard_epoch = m->epoch};
 
 	e.claim.clock_ms = master_claim_clock_ms(m) - ROUNDING_MS;
-	e.claim.expire_count = cell_claims_overdue(m->cell, e.claim.clock_ms, EXPIRED_AT_ONCE);
+	e.claim.expire_count = cell_claims_overdue(m->cell, e.claim.clock_ms,
+						   visits_at_once(m, EXPIRED_AT_ONCE));
 	if (has_unmarked_delays(m))
 		e.claim.delays_through = m->delays.newest;
 	m->claims.expiry.is_proposed = true;

@@ -76,7 +76,7 @@ bool marks_write(struct master *m, const struct moment *at)
 	}
 	if (m->sessions.marks_left > m->sessions.silent_count)
 		m->sessions.marks_left = m->sessions.silent_count;
-	for (uint32_t i = 0; i < MARKS_PER_ENTRY && m->sessions.marks_left > 0;
+	for (uint32_t i = 0; i < visits_at_once(m, MARKS_PER_ENTRY) && m->sessions.marks_left > 0;
 	     i++, m->sessions.marks_left--) {
 		struct lease *l = m->sessions.silent;
 

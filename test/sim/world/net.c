@@ -73,13 +73,21 @@ static void deliver(struct host *from, struct host *to, const struct paxos_messa
 {
 	struct world *w = from->world;
 	struct paxos_message *copy;
+	int64_t at_ns;
 
 	copy = rng_chance(&w->net_rng, CODEC_PPM) ? message_through_codec(w, m)
 						  : sim_message_copy(m);
 	if (copy == NULL)
 		return;
-	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, from->index, to->index) +
-						 queued_ns,
+	at_ns = sim_net_arrival(w, from->index, to->index) + queued_ns;
+	/* A replica discards a part that has overtaken another. A real connection keeps them in
+	 * order, and dozens of them in a random order would never be complete. */
+	if (w->options->tiny_parts && (m->kind == PAXOS_PROMISE || m->kind == PAXOS_RECALL)) {
+		int64_t *latest_ns = &w->net.part_ns[from->index][to->index];
+
+		at_ns = *latest_ns = m->part == 0 ? at_ns : time_later(at_ns, *latest_ns);
+	}
+	sim_push(w, &(struct sim_event){.at_ns = at_ns,
 					.kind = EVENT_MESSAGE,
 					.target = to->index,
 					.source = from->index,

@@ -9,6 +9,9 @@
 #define NAMES 12 /* of each pattern: more than the history treats as ordinary */
 #define HANDLE ((struct handle_id){SIM_CLIENTS_MAX + 1}) /* no client has this one */
 #define CLAIMS_OF_ONE 3
+#define VISITS_MAX 3
+#define CHUNK_BYTES_PER_MS 40
+#define PART_MAX_BYTES 500 /* a few values */
 
 struct bytes sim_tiny_limits_principal(const struct world *w, uint32_t client)
 {
@@ -16,6 +19,25 @@ struct bytes sim_tiny_limits_principal(const struct world *w, uint32_t client)
 
 	return w->options->profile->tiny_limits ? bytes_of_text(principals[client % 3])
 						: BYTES_NONE;
+}
+
+static uint32_t part_bytes_draw(struct rng *rng)
+{
+	return rng_chance(rng, 500000) ? 1 : (uint32_t)rng_between(rng, 2, PART_MAX_BYTES);
+}
+
+void sim_tiny_parts_draw(struct world *w)
+{
+	if (!w->options->tiny_parts)
+		return;
+	w->visits_max = (uint32_t)rng_between(&w->work_rng, 1, VISITS_MAX);
+	w->part_bytes = part_bytes_draw(&w->work_rng);
+	/* A replica fetches one chunk in each round trip, and must outpace the log. */
+	w->chunk_bytes = part_bytes_draw(&w->work_rng) +
+			 (uint32_t)(w->distance.longest_ns / NS_PER_MS) * CHUNK_BYTES_PER_MS;
+	w->works = true;
+	sim_trace(w, "tiny parts: %u visits, promises of %u bytes, chunks of %u bytes",
+		  w->visits_max, w->part_bytes, w->chunk_bytes);
 }
 
 /* ---- limits --------------------------------------------------------------------------------- */

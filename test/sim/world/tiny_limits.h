@@ -17,5 +17,9 @@
 struct bytes sim_tiny_limits_principal(const struct world *w, uint32_t client);
 /* Proposes a few entries if the host is the master. */
 void sim_tiny_limits_act(struct host *h);
+/* With --tiny-parts, in any profile: draws tiny sizes for the messages between replicas and the
+ * master's visits that are split into parts. Work then takes time, so that other events come
+ * between the parts. */
+void sim_tiny_parts_draw(struct world *w);
 
 #endif

@@ -12,6 +12,7 @@
 #include "scenario/scenario.h"
 #include "world/restored.h"
 #include "world/rollback.h"
+#include "world/tiny_limits.h"
 #include "world/unreached.h"
 #include "world/wrong_state.h"
 
@@ -307,6 +308,7 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 		w->watch_limits = scenario->watch_limits;
 	w->watch_limits.urgent_work = w->cache_limits.invalidated = w->batch_max;
 	w->works = scenario == NULL && rng_chance(&w->work_rng, options->profile->works_ppm);
+	sim_tiny_parts_draw(w);
 	/* A cell that has lost power waits for all its members: none may be gone for good. And a
 	 * replica that gives up its state rebuilds it from its log, which begins later where
 	 * members change. */
