@@ -79,6 +79,7 @@ fixed_seeds = {
   'rollback': [16, []],
   'starved': [8, fleet],
 }
+costly = ['crowd', 'fleet-late', 'fleet-outage']
 quick = ['claims', 'claims-chaos', 'gray-chaos', 'lines', 'restore', 'restore-aged']
 foreach profile : ['bare', 'busy', 'calm', 'crash', 'failover', 'gateways', 'guests', 'liar',
     'limits', 'lossy', 'partial', 'power', 'replace', 'restore-twice', 'rot', 'sessions', 'spoilt',
@@ -91,7 +92,7 @@ foreach profile, row : fixed_seeds
   if not sanitized or not profile.startswith('fleet')
     test('sim-' + profile, sim_exe, timeout: 300,
       args: ['--bounds', '--profile', profile, '--seeds', '1..@0@'.format(count), row[1]],
-      suite: ['sim', profile in quick ? [] : 'slow', profile == 'crowd' ? 'nightly' : []])
+      suite: ['sim', profile in quick ? [] : 'slow', profile in costly ? 'nightly' : []])
   endif
 endforeach
 
