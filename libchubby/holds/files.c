@@ -46,8 +46,9 @@ enum chubby_code chubby_client_read(struct chubby_client *c, const char *path, i
 
 /* Sends the operation behind the hold's guard. Another thread may release the hold while the mutex
  * is not held, so the handle is used only to start the call. */
-static enum chubby_code guarded(struct chubby_hold *h, struct attempt *a, struct chubby_op op)
+static enum chubby_code guarded(void *hold, struct attempt *a, struct chubby_op op)
 {
+	struct chubby_hold *h = hold;
 	struct chubby_op ops[] = {{.kind = CHUBBY_GUARD_HOLDER}, op};
 	struct chubby_call *call;
 	enum chubby_code code;
@@ -95,10 +96,8 @@ static enum chubby_code file_write(struct chubby_hold *h, struct attempt *a, str
 		enum chubby_code code = guarded(h, a, op);
 
 		if (code == CHUBBY_NOT_FOUND && op.kind == CHUBBY_OP_CREATE) {
-			pthread_mutex_unlock(&h->client->mutex);
-			code = step_parents(a, op.path);
-			pthread_mutex_lock(&h->client->mutex);
-			if (code != CHUBBY_OK && h->step == HOLD_STEP_HELD)
+			code = step_parents_by(a, op.path, guarded, h);
+			if (code != CHUBBY_OK)
 				return code;
 		} else if (code == CHUBBY_NOT_FOUND || code == CHUBBY_EXISTS) {
 			op.kind = code == CHUBBY_EXISTS ? CHUBBY_OP_WRITE : CHUBBY_OP_CREATE;

@@ -102,6 +102,9 @@ STEP step_list_path(struct attempt *a, const char *path, struct chubby_dir *ret_
 STEP step_multi(struct attempt *a, const struct chubby_op *ops, size_t count);
 /* Creates the missing directories above the path. */
 STEP step_parents(struct attempt *a, const char *path);
+/* Does the same, but `change` sends each operation, for example behind a guard. */
+typedef enum chubby_code step_change(void *context, struct attempt *a, struct chubby_op op);
+STEP step_parents_by(struct attempt *a, const char *path, step_change *change, void *context);
 /* Returns a revision after which wait_change() misses nothing that later steps do not show. */
 STEP step_revision(struct attempt *a, const char *path, uint64_t *ret_revision);
 STEP step_check(struct attempt *a, const char *sequencer, uint64_t *ret_token);

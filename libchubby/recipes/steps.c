@@ -110,7 +110,8 @@ enum chubby_code step_multi(struct attempt *a, const struct chubby_op *ops, size
 }
 
 /* The deepest one is tried first, because upper ones may be inaccessible. */
-enum chubby_code step_parents(struct attempt *a, const char *path)
+enum chubby_code step_parents_by(struct attempt *a, const char *path, step_change *change,
+				 void *context)
 {
 	const char *end = strrchr(path, '/');
 	enum chubby_code code = CHUBBY_OK;
@@ -121,7 +122,7 @@ enum chubby_code step_parents(struct attempt *a, const char *path)
 					     .path = parent,
 					     .node_kind = CHUBBY_DIR};
 
-		code = step_multi(a, &op, 1);
+		code = change(context, a, op);
 		free(parent);
 		end = code == CHUBBY_NOT_FOUND ? memrchr(path, '/', (size_t)(end - path))
 					       : strchr(end + 1, '/');
@@ -129,6 +130,16 @@ enum chubby_code step_parents(struct attempt *a, const char *path)
 			code = CHUBBY_OK;
 	}
 	return code;
+}
+
+static enum chubby_code unguarded(void *context, struct attempt *a, struct chubby_op op)
+{
+	return step_multi(a, &op, 1);
+}
+
+enum chubby_code step_parents(struct attempt *a, const char *path)
+{
+	return step_parents_by(a, path, unguarded, NULL);
 }
 
 enum chubby_code step_revision(struct attempt *a, const char *path, uint64_t *ret_revision)
