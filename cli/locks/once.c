@@ -159,7 +159,7 @@ bool once_is_due(struct holding *h, struct once *o, int64_t until_ns, int *ret_s
 
 /* ---- the run -------------------------------------------------------------------------------- */
 
-/* Notes the run, while the lock is still held. */
+/* Notes the run, but only while the lock is held: a successor may have noted a later one. */
 static void record_write(struct holding *h, const struct once *o, int64_t began_unix_ms)
 {
 	json_t *j = json_pack("{s:I, s:I}", ASKED_FIELD, (json_int_t)o->asked_unix_ms, BEGAN_FIELD,
@@ -169,7 +169,8 @@ static void record_write(struct holding *h, const struct once *o, int64_t began_
 	struct chubby_error e;
 
 	CHECK(text != NULL);
-	if (chubby_set_start(h->handle, text, strlen(text), 0, holder_on_done, h, &call, &e) !=
+	if (chubby_set_sequencer(h->handle, h->sequencer, &e) != CHUBBY_OK ||
+	    chubby_set_start(h->handle, text, strlen(text), 0, holder_on_done, h, &call, &e) !=
 		    CHUBBY_OK ||
 	    (holder_await(h, call) && chubby_set_finish(call, NULL, &e) != CHUBBY_OK))
 		say("the command succeeded, but the cell could not note it, so it may run once "
