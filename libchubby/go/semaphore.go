@@ -131,7 +131,7 @@ func (e *entrant) enter(ctx context.Context) (*Lock, error) {
 	if deadline, limited := ctx.Deadline(); limited {
 		e.leaveAt = deadline.Add(-min(2*time.Since(began), time.Until(deadline)/2))
 	}
-	e.options.queued.Store(true)
+	e.options.queued.Store(!e.options.try)
 	l, hasOlderWaiters, err := e.awaitSlot(ctx)
 	if err != nil {
 		agreement.abandon()
