@@ -165,7 +165,10 @@
           <version>3.6.0</version>
           <configuration>
             <configLocation>checkstyle.xml</configLocation>
-            <sourceDirectories>${project.basedir}</sourceDirectories>
+            <sourceDirectories>
+              <directory>${project.basedir}</directory>
+              <directory>${project.basedir}/../../test/conformance/entry_points</directory>
+            </sourceDirectories>
             <excludes>**/target/**</excludes>
             <!-- The license's resource directory contains the checkout and its builds. -->
             <includeResources>false</includeResources>

@@ -124,3 +124,5 @@ endforeach
 test('busy_cell', python, args: [cell_run, 'busy_cell'], suite: ['cell', 'soak-scale', 'alone'],
   timeout: 900, env: cell_env,
   depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
+
+subdir('entry_points')
