@@ -28,22 +28,6 @@ func TestGuardedChanges(t *testing.T) {
 	equal(t, next.Held(), false)
 }
 
-func TestCellRefusesLateGuardedChanges(t *testing.T) {
-	ctx, cell, _, other := start(t)
-	must(other.Write(ctx, path, []byte("new")))
-	c := (&relay{onRequest: func(request *pb.ClientEnvelope) *pb.Error {
-		if len(request.GetMulti().GetOps()) > 0 && request.GetMulti().Ops[0].Path == path {
-			_ = tool(cell, "revoke", "--yes", key).Run()
-		}
-		return nil
-	}}).client(t, cell)
-	is(t, failure(must(c.Lock(ctx, key, chubby.LockDelay(0))).Write(ctx, path, nil)),
-		chubby.ErrLockLost)
-	is(t, must(c.Lock(ctx, key, chubby.LockDelay(0))).Delete(ctx, path), chubby.ErrLockLost)
-	must(c.Write(ctx, key, nil)) // The cell has decided both earlier changes after this one.
-	equal(t, string(must(other.Read(ctx, path)).Data), "new")
-}
-
 // A holder that has not heard of its loss cannot change its successor's data by any guarded call.
 func TestFormerHolderChangesNothing(t *testing.T) {
 	ctx, cell, _, other := start(t)

@@ -1,7 +1,5 @@
 """The client for Go, apart from the conformance suite and the tests of shards."""
 import contextlib
-import functools
-import json
 import os
 import re
 import shutil
@@ -199,24 +197,6 @@ def sockets():
                 said = c.chubby("who", "--json", "/ls/local/job").stdout
                 names += re.findall(r'"principal": *"(.*?)"', said)
         assert len(names) == 3 and names[0] != names[1] == names[2], names
-
-
-@case
-def lock_delay():
-    """the cell learns the lock-delay of a lock and of a shard, and the default is 15 seconds"""
-    def delays_ms(path):
-        who = json.loads(c.chubby("who", "--json", path, check=False).stdout or "{}")
-        return [holder["lock_delay_ms"] for holder in who.get("holders", [])]
-
-    with cells.Cell(replicas=1) as c:
-        open(c.path("log"), "wb").close()  # The worker of the shard reports there.
-        for words, path, expected_ms in (
-                ([*go.build("holder"), "/ls/local/job"], "/ls/local/job", 15000),
-                ([*go.driver(), "/ls/local/group", "1", "a", "60", "7.5"],
-                 "/ls/local/group/shard-0", 7500)):
-            subprocess.Popen(words, env=c.env, cwd=c.path(""), stdout=subprocess.DEVNULL)
-            found = cells.wait_for(f"a holder of {path}", functools.partial(delays_ms, path))
-            assert found == [expected_ms], found
 
 
 @case

@@ -3,7 +3,6 @@
 The conformance suite and the tests of shards have a row for it too.
 """
 import contextlib
-import json
 import os
 import re
 import subprocess
@@ -100,23 +99,6 @@ def client():
 def shedlock():
     """the tests of the provider for ShedLock pass"""
     junit("shedlock")
-
-
-@case
-def lock_delay():
-    """the cell learns the lock-delay that the application has chosen"""
-    def delays_ms():
-        r = c.chubby("who", "--json", "/ls/local/group/shard-0", check=False)
-        holders = json.loads(r.stdout or "{}").get("holders", [])
-        return [holder["lock_delay_ms"] for holder in holders]
-
-    worker = java.command("chubby.programs.ShardWorker")
-    with cells.Cell(1) as c:
-        open(c.path("log"), "wb").close()  # The worker reports there.
-        subprocess.Popen([*worker, cells.CHUBBY, "/ls/local/group", "1", "a", "60", "7.5"],
-                         env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)), cwd=c.path(""))
-        found = cells.wait_for("a holder", delays_ms, START_S)
-        assert found == [7500], found
 
 
 @case

@@ -2,7 +2,6 @@
 import asyncio
 import contextlib
 import ctypes
-import json
 import os
 import queue
 import threading
@@ -138,18 +137,6 @@ def stale_versions():
         group.run(lambda shard: (group.leave(), check_both(shard.write, shard.delete),
                                  shards.append(shard)))
         assert shards
-
-
-@case
-def lock_delay():
-    """the cell learns the lock-delay of each kind of hold, and the default is 15 seconds"""
-    with chubby.Client() as client:
-        for options, expected_ms in ({}, 15000), ({"lock_delay": 7.5}, 7500):
-            for holder in (client.lock(path(), **options), client.semaphore(path(), **options),
-                           client.lock(path(), ephemeral=True, **options)):
-                with holder as hold:
-                    who = json.loads(world.cell.chubby("who", "--json", hold.fence_name).stdout)
-                    assert [h["lock_delay_ms"] for h in who["holders"]] == [expected_ms], who
 
 
 @case

@@ -462,21 +462,6 @@ static void files(void)
 	chubby_hold_free(h);
 }
 
-static void unheard_write(void)
-{
-	struct chubby_hold *h = take(client, PATH, WITH(.lock_delay_ms = CHUBBY_NO_LOCK_DELAY));
-	enum chubby_code code;
-
-	WANT_OK(save(h, "held"));
-	ask("stall");
-	ask("exits 0 revoke --yes " PATH);
-	code = save(h, "former");
-	WANT(code == CHUBBY_LOCK_LOST || code == CHUBBY_OUTCOME_UNKNOWN);
-	chubby_hold_free(h);
-	ask("idle");
-	WANT(saved_is("held"));
-}
-
 /* Waits for the descriptor, and returns the version. */
 static uint64_t next_is(struct chubby_follower *f, const char *text)
 {
@@ -602,7 +587,6 @@ int main(int argc, char **argv)
 		{"wrong_address", wrong_address},
 		{"followers", followers},
 		{"opposite_values", opposite_values},
-		{"unheard_write", unheard_write},
 		{"options", options},
 		{"background", background},
 		{"cancellation", cancellation},

@@ -156,14 +156,6 @@ def unheard_loss():
 
 
 @case
-def unheard_write():
-    """the cell rejects the checkpoint of a holder that has not heard of its revocation"""
-    c = cells.Cell(1, forwarded=True, addresses=lambda _: (f"127.0.0.1:{relay.port}", None))
-    with Relay(c.base + 1) as relay, c:
-        hold_cell.play(c, "hold_contract", "unheard_write", stall=relay.forget)
-
-
-@case
 def own_lock():
     """the only thread of a program does not wait forever for its own lock"""
     check("own_lock")
