@@ -47,7 +47,7 @@ def patch_jar(top, file):
     with open(f"{top}/{file}", encoding="utf-8") as f, open(source, "w", encoding="utf-8") as out:
         out.write(re.sub(r"\b(com\.google|io\.grpc)\.", r"chubby.internal.\g<0>", f.read()))
     flags = [f"-J{flag}" for flag in java.FLAGS]
-    subprocess.run(["javac", *flags, "-proc:none", "-encoding", "UTF-8", "-cp", jar,
+    subprocess.run(["javac", *flags, "-g", "-proc:none", "-encoding", "UTF-8", "-cp", jar,
                     "-d", f"{top}/classes", source], check=True)
     subprocess.run(["jar", *flags, "-u0f", jar, "-C", f"{top}/classes", "."], check=True)
     with open(f"{modules}/sources", "w", encoding="utf-8") as f:
