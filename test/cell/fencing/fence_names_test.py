@@ -318,7 +318,7 @@ def upgrade(all_storages):
         writers = [BESIDE.submit(write, another(s), cell, event, end)
                    for cell, event in zip(["local", "berlin"] * 2, running)]
         try:
-            assert all(event.wait(cases.HANG_S) for event in running)
+            cases.assert_timely(all(event.wait(cases.HANG_S) for event in running), "no writes")
             s.install()
         finally:
             end.set()
