@@ -20,8 +20,6 @@ chubby_dep = declare_dependency(dependencies: chubby_dep, link_args: '-Wl,--enab
 # Programs with sanitizers are several times as slow, so their tests take fewer seeds.
 sanitized = get_option('b_sanitize') != 'none'
 
-release_soak = 'soak-simulator'
-
 # docs/testing.md describes the suites. CI omits `gate`, and the release gate omits `soak-PART`.
 subdir('lin')
 subdir('sim')

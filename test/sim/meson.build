@@ -92,7 +92,7 @@ foreach profile, row : fixed_seeds
   if not sanitized or not profile.startswith('fleet')
     test('sim-' + profile, sim_exe, timeout: 300,
       args: ['--bounds', '--profile', profile, '--seeds', '1..@0@'.format(count), row[1]],
-      suite: ['sim', profile in quick ? [] : 'slow', profile in costly ? 'nightly' : []])
+      suite: ['sim', profile in quick ? [] : 'slow', profile in costly ? 'gate' : []])
   endif
 endforeach
 
@@ -102,9 +102,9 @@ test('sim-tiny-parts', sim_exe, suite: ['sim', 'slow'], timeout: 300,
 # Every commit gets new seeds.
 if not sanitized
   test('sim-new-seeds', find_program('soak'), args: [sim_exe, '--jobs', '2'],
-    suite: ['sim', 'slow', 'nightly'], timeout: 3000, priority: 1)
+    suite: ['sim', 'slow', 'gate'], timeout: 3000, priority: 1)
   test('sim-new-seeds-long', find_program('soak'),
-    args: [sim_exe, '--rounds', '6', '--jobs', '2'], suite: ['sim', release_soak], timeout: 14400)
+    args: [sim_exe, '--rounds', '6', '--jobs', '2'], suite: ['sim', 'soak-simulator'], timeout: 14400)
 endif
 
 # Checks that scripts give the recorded story, and runs the seeds of scenarios/seeds.txt.
@@ -122,7 +122,7 @@ if not sanitized
     args: [sim_mutants_exe, 'scenarios', 'bare', 'claims', 'lines', 'restore', 'fleet-dropped',
       'stale', 'limits', 'restore-twice', 'restore-aged'])
   test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe, '--jobs', '2'],
-    suite: ['sim', 'slow', 'nightly'], timeout: 3000, priority: 1)
+    suite: ['sim', 'slow', 'gate'], timeout: 3000, priority: 1)
 endif
 
 subdir('init')
