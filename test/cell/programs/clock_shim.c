@@ -13,9 +13,12 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <link.h>
 #include <poll.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -30,6 +33,7 @@
 #define NS_PER_MS INT64_C(1000000)
 #define SUSPENDED_NS (3600 * NS_PER_S)
 #define DESCRIPTORS_MAX 4096
+#define WAITING_SEGMENTS_MAX 256
 
 static int64_t started_ns, wall_s = -1, steer_ppm, steer_from_ns, suspend_at_ns = INT64_MAX;
 static int still;
@@ -61,6 +65,37 @@ static void ahead_file_map(const char *path)
 	close(fd);
 }
 
+/* gRPC's threads wait until a time of the wall clock. If their clock were behind the kernel's,
+ * every wait would end at once, and they would spin. So the code of these libraries is noted. */
+static struct {
+	uintptr_t first, size;
+} waiting[WAITING_SEGMENTS_MAX];
+static size_t waiting_count;
+
+static int waiting_note(struct dl_phdr_info *library, size_t size, void *context)
+{
+	const char *name = library->dlpi_name;
+
+	if (!strstr(name, "/libgpr") && !strstr(name, "/libabsl") && !strstr(name, "/libstdc++"))
+		return 0;
+	for (size_t i = 0; i < library->dlpi_phnum && waiting_count < WAITING_SEGMENTS_MAX; i++) {
+		if ((library->dlpi_phdr[i].p_flags & PF_X) == 0)
+			continue;
+		waiting[waiting_count].first = library->dlpi_addr + library->dlpi_phdr[i].p_vaddr;
+		waiting[waiting_count++].size = library->dlpi_phdr[i].p_memsz;
+	}
+	return 0;
+}
+
+static bool is_waiting(const void *caller)
+{
+	for (size_t i = 0; i < waiting_count; i++) {
+		if ((uintptr_t)caller - waiting[i].first < waiting[i].size)
+			return true;
+	}
+	return false;
+}
+
 __attribute__((constructor)) static void begin(void)
 {
 	int64_t after_s = number("CLOCK_SHIM_SUSPEND_AFTER_S", -1);
@@ -68,6 +103,7 @@ __attribute__((constructor)) static void begin(void)
 
 	if (ahead_file != NULL)
 		ahead_file_map(ahead_file);
+	dl_iterate_phdr(waiting_note, NULL);
 	started_ns = real_ns(CLOCK_MONOTONIC_RAW);
 	wall_s = number("CLOCK_SHIM_WALL_S", -1);
 	still = getenv("CLOCK_SHIM_STILL") != NULL;
@@ -93,7 +129,8 @@ SHIM int clock_gettime(clockid_t which, struct timespec *ret_time)
 		*ret_time = (struct timespec){.tv_sec = wall_s}; /* too far for nanoseconds */
 		return 0;
 	}
-	if (which == CLOCK_REALTIME && wall_ahead_s != NULL)
+	if (which == CLOCK_REALTIME && wall_ahead_s != NULL &&
+	    (*wall_ahead_s > 0 || !is_waiting(__builtin_return_address(0))))
 		ns += *wall_ahead_s * NS_PER_S;
 	if (which == CLOCK_BOOTTIME || which == CLOCK_MONOTONIC)
 		ns += ahead_ns();
