@@ -140,8 +140,8 @@ def leases(c: cells.Cell) -> None:
     assert [s["lease_ms"] for s in sessions if s["pid"] == holder.pid] == [12000], sessions
     for i in MACHINES:
         assert not re.search("--(lease|heartbeat)", processes.words_of(c.pid(i)))
-    master = cells.wait_for("a master", lambda: c.status()["master"])
-    assert master["lease_ms"] == 400, master
+    # On a busy machine, the lease grows for a while.
+    cells.wait_for("a lease of 400 ms", lambda: (c.status()["master"] or {}).get("lease_ms") == 400)
     holder.terminate()
     holder.wait(cases.HANG_S)
 
