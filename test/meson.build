@@ -101,6 +101,6 @@ if get_option('b_sanitize') == 'none' and get_option('optimization') not in ['0'
 endif
 # Takes some minutes on all processors, so only `test/run --all` runs it.
 test('lint', find_program(meson.current_source_dir() / 'lint'),
-  args: meson.project_build_root(), suite: 'lint', timeout: 2400)
+  args: meson.project_build_root(), suite: 'lint', timeout: 1500)
 test('site', python, args: cell_run + files('site_test.py'), suite: 'lint', env: cell_env,
-  timeout: 600)
+  timeout: 240)

@@ -28,7 +28,7 @@ fewer_at_once = ['--at-once', '3']
 foreach client, needs : conformance_clients
   needs += cell_programs['stall_shim']
   words = [cell_run, files('conformance_test.py'), '--client', client]
-  test('conformance-' + client, python, timeout: 900, priority: 200, env: cell_env,
+  test('conformance-' + client, python, timeout: 480, priority: 400, env: cell_env,
     suite: client.endswith('-example') ? ['cell', 'soak-clients'] : 'cell',
     args: words + (client.endswith('-example') ? example_cases : [])
       + (client == 'java' ? java_cases : []),
@@ -47,14 +47,14 @@ endforeach
 foreach client : ['c', 'python', 'java', 'go']
   words = [cell_run, files('lifecycle_test.py'), '--client', client]
   needs = [chubbyd_exe, chubby_exe, conformance_clients[client]]
-  test('conformance-' + client + '-lifecycle', python, args: words, timeout: 900,
+  test('conformance-' + client + '-lifecycle', python, args: words, timeout: 240,
     suite: client == 'java' ? ['cell', 'gate'] : 'cell', priority: 140, env: cell_env, depends: needs)
   is_costly = client == 'java'
   test('conformance-' + client + '-lifecycle-tls', python, is_parallel: not is_costly,
     args: words + ['--tls', '1'] + (is_costly ? fewer_at_once : []),
     suite: ['cell', 'soak-clients'], timeout: 900, env: cell_env, depends: needs)
   words = [cell_run, files('claims_test.py'), '--client', client]
-  test('conformance-' + client + '-claims', python, args: words, suite: 'cell', timeout: 900,
+  test('conformance-' + client + '-claims', python, args: words, suite: 'cell', timeout: 180,
     priority: 140, env: cell_env, depends: needs)
   test('conformance-' + client + '-claims-long', python, args: words, suite: ['cell', 'soak-clients'],
     timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: needs)
@@ -71,7 +71,7 @@ foreach client, in_ci : {
   words = [cell_run, files('names_test.py'), '--client', client]
   needs = [chubbyd_exe, chubby_exe, conformance_clients[client]]
   test('conformance-' + client + '-names', python, args: words + in_ci + fewer_at_once,
-    suite: 'cell', timeout: 900, priority: {'c': 250, 'go': 140, 'java': 100}[client],
+    suite: 'cell', timeout: 540, priority: {'c': 250, 'go': 140, 'java': 100}[client],
     env: cell_env, depends: needs)
   if in_ci.length() > 0
     test('conformance-' + client + '-names-long', python, is_parallel: client != 'java',
@@ -100,15 +100,15 @@ test('conformance-server-planted', python, suite: ['cell', 'soak-planted'], time
   args: [cell_run, files('planted_test.py'), '--client', 'server'], env: cell_env,
   depends: server_needs)
 test('conformance-recipes', python, args: cell_run + files('recipes_test.py'), suite: 'cell',
-  timeout: 900, priority: 150, env: cell_env, depends: all_needs)
+  timeout: 720, priority: 720, env: cell_env, depends: all_needs)
 test('conformance-recipes-long', python, args: cell_run + files('recipes_test.py'),
   suite: ['cell', 'soak-clients'], timeout: 1800, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
   depends: all_needs)
 test('conformance-planted-apply', python, suite: 'cell', env: cell_env,
   args: [cell_run, files('planted_test.py'), 'bugs_apply'])
 test('contention', python, args: cell_run + files('contention_test.py'), suite: 'cell',
-  timeout: 1200, priority: 150, env: cell_env, depends: all_needs)
-test('claim_storm', python, args: [cell_run, 'claim_storm'], suite: 'cell', timeout: 1200,
+  timeout: 240, priority: 150, env: cell_env, depends: all_needs)
+test('claim_storm', python, args: [cell_run, 'claim_storm'], suite: 'cell', timeout: 120,
   priority: 150, env: cell_env, depends: all_needs)
 # Its cells mostly wait, but other tests could take the CPU time that a lease depends on.
 foreach suffix, suite : {'': 'gate', '-long': 'soak-reconnection'}

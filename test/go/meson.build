@@ -4,11 +4,11 @@ if sanitized
 endif
 go_needs = [chubbyd_exe, chubby_exe]
 go_kinds = cell_env + {'CHUBBY_TEST_KINDS': 'go'}
-test('go', python, args: [cell_run, files('go_test.py')], suite: ['cell', 'builds'], timeout: 1200,
+test('go', python, args: [cell_run, files('go_test.py')], suite: ['cell', 'builds'], timeout: 1500,
   priority: 1200, env: cell_env, depends: go_needs)
 test('go-staticcheck', python, args: [cell_run, files('go_test.py'), 'staticcheck'], suite: 'lint',
-  timeout: 1200, priority: 1200, env: cell_env)
-test('go-shards', python, suite: 'cell', timeout: 900, env: go_kinds, depends: go_needs,
+  timeout: 1140, priority: 1200, env: cell_env)
+test('go-shards', python, suite: 'cell', timeout: 120, env: go_kinds, depends: go_needs,
   args: [cell_run, 'shards', 'hand_over', 'losses', 'name_is_taken', '--kind', 'go'])
 test('go-long', python, args: [cell_run, files('go_test.py')], suite: ['cell', 'soak-clients'],
   timeout: 3600, env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: go_needs)

@@ -10,7 +10,7 @@ java_kind = cell_env + {'CHUBBY_TEST_KINDS': 'java'}
 java_long = cell_env + {'CHUBBY_TEST_LONG': '1'}
 
 test('java', python, args: cell_run + files('java_test.py'), suite: ['cell', 'builds'],
-  timeout: 1200, priority: 1000, env: cell_env, depends: java_needs)
+  timeout: 1500, priority: 1000, env: cell_env, depends: java_needs)
 test('java-packaging', python, args: cell_run + files('packaging_test.py'),
   suite: ['cell', 'builds', 'soak-build'], timeout: 1200, env: cell_env, depends: java_needs)
 test('java-lifecycle', python, args: cell_run + files('lifecycle_test.py'),

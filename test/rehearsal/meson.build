@@ -8,7 +8,7 @@ alias_target('rehearsal-programs', rehearsal_needs)
 test('rehearsal', find_program('run'), args: ['--minutes', '60'], suite: ['chaos', 'soak-rehearsal'],
   timeout: 5400, is_parallel: false, env: cell_env, depends: rehearsal_needs)
 test('rehearsal-short', find_program('run'), args: ['--minutes', '20', '--seed', '1'],
-  suite: ['chaos', 'gate'], timeout: 2400, is_parallel: false, env: cell_env,
+  suite: ['chaos', 'gate'], timeout: 1500, is_parallel: false, env: cell_env,
   depends: rehearsal_needs)
 test('rehearsal-planted', python, args: cell_run + files('planted_test.py'),
   suite: ['chaos', 'soak-planted'], timeout: 3600, is_parallel: false, env: cell_env,

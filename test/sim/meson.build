@@ -102,14 +102,14 @@ test('sim-tiny-parts', sim_exe, suite: ['sim', 'slow'], timeout: 300,
 # Every commit gets new seeds.
 if not sanitized
   test('sim-new-seeds', find_program('soak'), args: [sim_exe, '--jobs', '2'],
-    suite: ['sim', 'slow', 'gate'], timeout: 3000, priority: 1)
+    suite: ['sim', 'slow', 'gate'], timeout: 1500, priority: 1)
   test('sim-new-seeds-long', find_program('soak'),
     args: [sim_exe, '--rounds', '6', '--jobs', '2'], suite: ['sim', 'soak-simulator'], timeout: 14400)
 endif
 
 # Checks that scripts give the recorded story, and runs the seeds of scenarios/seeds.txt.
 scenarios = find_program('scenarios/run')
-test('sim-scenarios', scenarios, args: [sim_exe], suite: ['sim', 'slow'], timeout: 300)
+test('sim-scenarios', scenarios, args: [sim_exe], suite: ['sim', 'slow'], timeout: 360)
 
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
@@ -118,11 +118,11 @@ test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [s
 # Selecting by profile or `scenarios` omits the rows with `then`.
 # The timeouts leave room to search for detections that a change has moved to other seeds.
 if not sanitized
-  test('sim-mutants-some', find_program('mutants'), suite: ['sim', 'slow'], timeout: 900,
+  test('sim-mutants-some', find_program('mutants'), suite: ['sim', 'slow'], timeout: 420, priority: 1,
     args: [sim_mutants_exe, 'scenarios', 'bare', 'claims', 'lines', 'restore', 'fleet-dropped',
       'stale', 'limits', 'restore-twice', 'restore-aged'])
   test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe, '--jobs', '2'],
-    suite: ['sim', 'slow', 'gate'], timeout: 3000, priority: 1)
+    suite: ['sim', 'slow', 'gate'], timeout: 1500, priority: 1)
 endif
 
 subdir('init')

@@ -26,9 +26,9 @@ foreach layer : ['locks', 'log']
     'command': [mutate, '@INPUT@', meson.project_source_root(), '@OUTDIR@', bug_files]}
   subdir(layer) # defines spec_sim
 
-  test('spec-' + layer, spec_check, args: layer, suite: ['spec', 'slow'], timeout: 900)
+  test('spec-' + layer, spec_check, args: layer, suite: ['spec', 'slow', 'gate'], timeout: 300)
   test('spec-' + layer + '-traces', spec_trace, args: [layer, spec_sim], suite: ['spec', 'slow'],
-    timeout: 900)
+    timeout: 240)
   test('spec-' + layer + '-new-seeds', spec_trace, args: [layer, spec_sim, '--new-seeds', '200'],
     suite: ['spec', 'slow', 'soak-consensus'], timeout: 3000, priority: 1)
 endforeach

@@ -3,10 +3,10 @@
 
 # A row has the test's name, its suites, the programs that it needs, and the words for `run`.
 production_tests = [
-  ['profile',    ['cell'], '',         ['profile']],
+  ['profile',    ['cell', 'gate'], '',         ['profile']],
   ['lock',       ['cell'], '',         ['lock', 'critical_sections', '--locks', '20']],
-  ['failover',   ['cell'], 'worker',   ['failover', 'kill_masters', '--kills', '1']],
-  ['inspection', ['cell'], '',         ['incidents', 'directory']],
+  ['failover',   ['cell', 'gate'], 'worker',   ['failover', 'kill_masters', '--kills', '1']],
+  ['inspection', ['cell', 'gate'], '',         ['incidents', 'directory']],
   ['fencing',    ['cell'], 'examples', ['fencing', 'dead_client']],
 ]
 
@@ -27,7 +27,7 @@ production_exceptions = {
   'basic-fences': '',
   # It tests the certificates that `chubbyd dev --tls` creates.
   'basic-tls': '',
-  # CI runs the other cases, in the rows above.
+  # The rows above have the other cases.
   'basic-failover': '',
   'basic-lock': 'lock exit_status',
 }
