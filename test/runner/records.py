@@ -62,7 +62,7 @@ class Record:
 
     @property
     def failed(self) -> bool:
-        if self.result == "SKIP":
+        if self.result == "SKIP" and self.unsafe is None:
             return os.environ.get("CI") == "true" and not self.skipped  # A program is missing.
         return not self.passed and self.result != "INTERRUPT"
 
