@@ -21,7 +21,7 @@ cases.side_by_side(cases.option("at-once", 3))
 
 def table(file):
     text = Path(__file__).with_name(file).read_text(encoding="utf-8")
-    return [[field.strip() for field in line.split("|")]
+    return [[field.strip() for field in line.split("|", 2)]
             for line in re.sub(r"\n +", " ", text).splitlines() if line and line[0] != "#"]
 
 

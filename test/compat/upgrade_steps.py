@@ -1,7 +1,7 @@
 """Applies the changelog's upgrade steps to the previous release's tests, as a user would.
 
 Each file steps/NAME.patch is a patch against that release. Its first line is "changed: ", followed
-by words that it quotes from its upgrade step. Delete all patches at a release.
+by four or more words of its upgrade step. Delete all patches at a release.
 """
 import re
 import subprocess
@@ -16,9 +16,9 @@ def check(reason):
     kind, _, quote = reason.partition(": ")
     newer = Path(TOP, "CHANGELOG.md").read_text(encoding="utf-8").split(
         f"\n## [{release.LISTED.version}]")[0]
-    steps = "".join(re.findall(r"(?ms)^### Upgrade$.*?(?=^###? |\Z)", newer))
-    assert kind == "changed" and quote and quote in steps, \
-        f"this does not quote a new upgrade step of CHANGELOG.md: {reason}"
+    steps = " ".join(" ".join(re.findall(r"(?ms)^### Upgrade$(.*?)(?=^###? |\Z)", newer)).split())
+    assert kind == "changed" and len(quote.split()) >= 4 and quote in steps, \
+        f"this does not quote four words of a new upgrade step of CHANGELOG.md: {reason}"
 
 
 def apply(top):
