@@ -39,7 +39,7 @@ jobs:
         run: apt-get update && apt-get install -y git ca-certificates curl bzip2 procps
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the upgrade tests build earlier releases
+          fetch-depth: 0 # the upgrade tests build the previous release
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:

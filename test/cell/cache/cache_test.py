@@ -1,7 +1,7 @@
 """The clients' caches in real cells: no read is old, and readers delay writers only so long.
 
 The master's counts say which changes have waited. With CHUBBY_TEST_LONG=1 it has 1,000 sessions,
-and the nightly mode holds the times to what docs/cache.md promises.
+and CHUBBY_TEST_TIMED=1 holds the times to what docs/cache.md promises.
 """
 import collections
 import contextlib

@@ -1,4 +1,7 @@
-"""The daemon builds and works with the newest gRPC, which comes from conda-forge."""
+"""The daemon builds and works with the newest gRPC, which comes from conda-forge.
+
+The installation stays in build/test/grpc_versions. Delete that directory to get a newer gRPC.
+"""
 import os
 import pathlib
 import re

@@ -19,7 +19,7 @@ from named import BEYOND_LOOPBACK, CLIENTS, PEERS, by_name, lock, three
 HOLDER = os.path.join(cells.BUILD, "test", "cell", "holder")
 FORKS = os.path.join(cells.BUILD, "test", "cell", "forks")
 REPLICAS = (1, 2, 3)
-# The nightly run has an outage of five minutes.
+# The test names-long has an outage of five minutes.
 OUTAGE_S = cases.option("outage", 15.0)
 HOLDERS = int(os.environ.get("CHUBBY_HOLDERS", "16"))
 SERVERS = ",".join(by_name(i)[0] for i in REPLICAS)
