@@ -5,7 +5,7 @@
 #include <stdckdint.h>
 
 static const unsigned char first_byte[] = {
-#embed __FILE__ limit(1)
+#embed "c23.c" limit(1)
 };
 
 int main(void)
