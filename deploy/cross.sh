@@ -1,4 +1,5 @@
-# Builds programs for this or another processor. The packaging scripts and tests source this file.
+# Builds programs for this or another processor. The packaging scripts and tests source this file
+# after deploy/toolchain.sh.
 # shellcheck shell=bash
 
 # The libraries that the tool is linked with, and those that it needs only for their headers.
@@ -31,12 +32,14 @@ cross_triplet() # ARCH
 	esac
 }
 
-# Prints the packages of this machine that such a build needs.
+# Prints the packages of this machine that such a build needs. Debian's cross GCC is too old to
+# compile chubby, but clang uses its start files and its linker.
 cross_packages() # ARCH
 {
 	local triplet
 
-	triplet=$(cross_triplet "$1") && printf '%s\n' "gcc-${triplet//_/-}" "libc6-dev-$1-cross"
+	triplet=$(cross_triplet "$1") &&
+		printf '%s\n' "$PACKAGE_COMPILER" "gcc-${triplet//_/-}" "libc6-dev-$1-cross"
 }
 
 # Downloads these packages and what they depend on into DIR/packages, and unpacks them into
@@ -77,8 +80,8 @@ cross_prepare() # ARCH DIR PACKAGE...
 		(cd "$at/root" && xargs rm -f) || return 1
 	cat >"$at/cross.ini" <<END
 [binaries]
-c = [$cache'$triplet-gcc']
-ar = '$triplet-gcc-ar'
+c = [$cache'$PACKAGE_COMPILER', '--target=$triplet']
+ar = '$triplet-ar'
 strip = '$triplet-strip'
 pkgconfig = 'pkg-config'
 

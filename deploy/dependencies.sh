@@ -2,13 +2,13 @@
 # deploy/quickstart, test/run and the Python build backend source this file.
 # shellcheck shell=bash
 
-# shellcheck source=deploy/packages.sh
-. "$(dirname "${BASH_SOURCE[0]}")/packages.sh"
+# shellcheck source=deploy/toolchain.sh
+. "$(dirname "${BASH_SOURCE[0]}")/toolchain.sh"
 
 # A row has a group, a Debian package, a check, and a description. nanopb, uthash and libbsd have no
 # rows, because meson downloads them if they are missing (deploy/subprojects).
 DEPENDENCIES="\
-library|build-essential|has_program ${CC:-cc}|a C compiler
+library|$PACKAGE_COMPILER|use_compiler|$(compiler_wanted)
 library|meson|has_meson|meson 1.0 or later
 library|ninja-build|has_program ninja|ninja
 library|pkgconf|has_program ${PKG_CONFIG:-pkg-config}|pkg-config
@@ -24,15 +24,16 @@ server|libsqlite3-dev|has_library sqlite3 3.40|SQLite 3.40 or later
 server|libmicrohttpd-dev|has_library libmicrohttpd|libmicrohttpd
 quick|libcmocka-dev|has_library cmocka|cmocka
 quick|sqlite3|has_program sqlite3|the sqlite3 command
-basic|python3-grpcio|has_module grpc|the Python package grpcio
 basic|protobuf-compiler-grpc|has_program grpc_python_plugin|grpc_python_plugin
 basic|jq|has_program jq|jq
-basic|openssl|has_program openssl|the openssl command"
+basic|openssl|has_program openssl|the openssl command
+grpcio|python3-grpcio|has_module grpc|the Python package grpcio"
 
 # The private environment has the conda-forge packages for all groups.
 ENVIRONMENT=${XDG_DATA_HOME:-${HOME:-/root}/.local/share}/chubby/environment
 ENVIRONMENT_PACKAGES=('python>=3.11' meson ninja pkgconf protobuf "$CONDA_GRPC" libnghttp2 openssl
-	libsodium xxhash jansson 'sqlite>=3.40' libmicrohttpd cmocka grpcio jq)
+	libsodium xxhash jansson 'sqlite>=3.40' libmicrohttpd cmocka jq)
+ENVIRONMENT_COMPILER=gcc=16
 
 # The options for a new build directory. dependencies_ensure completes these three variables.
 MESON_OPTIONS=(-Ddebug_variables=false)
@@ -93,19 +94,14 @@ dependencies_advise() # GROUP...
 	printf 'put micromamba, mamba or conda in PATH, and run this command again.\n'
 } >&2
 
-# ---- the three sources ------------------------------------------------------------------------
-
-# Debian's tools come first, because another Python in PATH would lack Debian's modules.
-use_debian()
-{
-	export PATH="/usr/sbin:/usr/bin:/sbin:/bin:$PATH"
-}
+# ---- the sources beside use_debian ------------------------------------------------------------
 
 # Uses the tools in PATH, and the libraries that pkg-config finds.
 use_present()
 {
 	local prefix
 
+	use_compiler
 	prefix=$("${PKG_CONFIG:-pkg-config}" --variable=prefix grpc 2>/dev/null)
 	[[ $prefix != /usr && $prefix != /usr/local && -e $prefix/lib/libgrpc.so ]] || return 0
 	MESON_OPTIONS+=("-Dgrpc_prefix=$prefix")
@@ -115,13 +111,10 @@ use_present()
 
 use_environment()
 {
+	use_compiler
 	export PATH="$ENVIRONMENT/bin:$PATH" PKG_CONFIG_PATH=$ENVIRONMENT/lib/pkgconfig
 	export PYTHONNOUSERSITE=1
-	# conda's Python has its own authorities, which lack that of a company's proxy or mirror.
-	local bundle
-	for bundle in /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; do
-		[ ! -r "$bundle" ] || export SSL_CERT_FILE=${SSL_CERT_FILE:-$bundle}
-	done
+	use_system_authorities
 	unset PKG_CONFIG
 	uses_environment=yes
 	use_present
@@ -129,7 +122,9 @@ use_environment()
 
 environment_is_complete()
 {
-	[ "$(cat "$ENVIRONMENT/.complete" 2>/dev/null)" = "${ENVIRONMENT_PACKAGES[*]}" ]
+	local wanted=${ENVIRONMENT_PACKAGES[*]}
+
+	grep -qsxF -e "$wanted" -e "$wanted $ENVIRONMENT_COMPILER" "$ENVIRONMENT/.complete"
 }
 
 # All checkouts of a user share the environment, so only one process may create it at a time.
@@ -142,8 +137,7 @@ environment_ensure()
 	(
 		flock 7 || exit 1
 		! environment_is_complete || exit 0
-		printf 'Creating a private environment in %s (about 350 MB), with %s.\n' \
-			"$ENVIRONMENT" "$conda"
+		printf 'Creating a private environment in %s, with %s.\n' "$ENVIRONMENT" "$conda"
 		rm -rf "$ENVIRONMENT"
 		conda_create "$conda" "$ENVIRONMENT" "${ENVIRONMENT_PACKAGES[@]}" &&
 			ln -sf pkgconf "$ENVIRONMENT/bin/pkg-config" &&
@@ -180,6 +174,9 @@ dependencies_ensure() # BUILD LEVEL MAY_INSTALL
 	plain) packages+=("${PACKAGES_BASIC[@]}") DEPENDENCY_GROUPS+=(quick basic) ;;
 	esac
 	export PATH="$PATH:/usr/sbin:/sbin"
+	if ! use_compiler && [ -z "${CC-}" ]; then
+		packages+=("$PACKAGE_COMPILER") ENVIRONMENT_PACKAGES+=("$ENVIRONMENT_COMPILER")
+	fi
 	if build_uses_environment "$build" && environment_is_complete; then
 		use_environment
 		return
@@ -205,9 +202,14 @@ dependencies_ensure() # BUILD LEVEL MAY_INSTALL
 	fi
 }
 
-# Meson cannot move a configured build to other libraries, so this makes it configure again.
+# Meson cannot move a configured build to other libraries or another compiler, so this makes it
+# configure again.
 dependencies_reset_build() # BUILD
 {
-	[ "$(build_uses_environment "$1" && echo yes)" = "$uses_environment" ] ||
+	[ -e "$1/build.ninja" ] || return 0
+	if [ "$(build_uses_environment "$1" && echo yes)" != "$uses_environment" ] ||
+		! grep -qF " command = ${CC-} \$ARGS -MD" "$1/build.ninja"; then
+		printf 'The compiler or the libraries have changed, so %s is configured anew.\n' "$1"
 		rm -rf "$1/build.ninja" "$1/meson-private"
+	fi
 }

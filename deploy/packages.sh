@@ -1,7 +1,10 @@
 # The packages of Debian and conda-forge, and how to install them. Other scripts source this file.
 # shellcheck shell=bash
 
+# Debian 12 and 13 have no GCC 16. This compiler serves where the caller has no current one, and for
+# other processors.
 # shellcheck disable=SC2034 # the lists are for those who source this
+PACKAGE_COMPILER=clang-22
 PACKAGES_TOOL=(
 	build-essential meson ninja-build pkgconf
 	libnghttp2-dev libssl-dev nanopb libnanopb-dev protobuf-compiler
@@ -18,11 +21,10 @@ PACKAGES_IMAGE=("${PACKAGES_BUNDLE[@]}")
 command -v busybox >/dev/null || PACKAGES_IMAGE+=(busybox)
 # What `test/run --quick` needs besides.
 # shellcheck disable=SC2034
-PACKAGES_QUICK=(libcmocka-dev sqlite3 clang-format mandoc)
+PACKAGES_QUICK=(libcmocka-dev sqlite3 clang-format clang-format-22 mandoc)
 # What `test/run` needs besides.
 PACKAGES_BASIC=(
-	"${PACKAGES_QUICK[@]}" python3-grpcio python3-protobuf protobuf-compiler-grpc
-	abigail-tools jq openssl git curl libuv1-dev
+	"${PACKAGES_QUICK[@]}" protobuf-compiler-grpc abigail-tools jq openssl git curl libuv1-dev
 )
 # What docs/site/build needs. It also uses go and javadoc if they are installed.
 PACKAGES_SITE=(
@@ -32,16 +34,11 @@ PACKAGES_SITE=(
 # What `test/run --all` needs besides.
 # shellcheck disable=SC2034
 PACKAGES_TEST=(
-	"${PACKAGES_BASIC[@]}" clang-tidy shellcheck pyflakes3 mypy pycodestyle gunicorn
+	"${PACKAGES_BASIC[@]}" clang-22 clang-tidy clang-tidy-22 libclang-rt-22-dev shellcheck pyflakes3
 	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
-	debootstrap python3-venv nodejs lua5.1 php-cli php-curl
-	cmake valgrind clang musl-tools gdb umoci skopeo "${PACKAGES_IMAGE[@]}"
-	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
-	python3-apscheduler celery faketime "${PACKAGES_SITE[@]}" maven spin
+	debootstrap lua5.1 php-cli php-curl valgrind musl-tools gdb umoci skopeo
+	"${PACKAGES_IMAGE[@]}" faketime "${PACKAGES_SITE[@]}" spin
 )
-# Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
-command -v npm >/dev/null || PACKAGES_TEST+=(npm)
-command -v javac >/dev/null || PACKAGES_TEST+=(default-jdk-headless)
 # What `test/run --soak` needs besides, for other processors.
 # shellcheck disable=SC2034
 PACKAGES_CROSS=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user-static)
@@ -51,21 +48,16 @@ PACKAGES_MONITORING=(chromium libnss3-tools prometheus)
 # The proxies that the HTTP gateway is tested behind. To be installed unstarted.
 # shellcheck disable=SC2034
 PACKAGES_PROXIES=(nginx haproxy)
-# The storage that the fences are tested with, and its drivers. To be installed unstarted: the tests
+# The storage that the fences are tested with. To be installed unstarted: the tests
 # start servers of their own.
 # shellcheck disable=SC2034
 PACKAGES_FENCES=(
 	postgresql postgresql-client mariadb-server mariadb-client redis-server redis-tools
-	python3-psycopg2 python3-pymysql python3-redis pgbouncer libpq-dev
-	python3-psycopg python3-asyncpg python3-sqlalchemy python3-django
+	pgbouncer libpq-dev
 )
-# ZooKeeper, with which the gateway is compared, its clients, what kazoo's own tests need, and
-# Patroni.
+# ZooKeeper, with which the gateway is compared, its clients, and Patroni with its driver.
 # shellcheck disable=SC2034
-PACKAGES_ZOOKEEPER=(
-	zookeeper zookeeper-bin libzookeeper-mt-dev
-	python3-kazoo python3-pure-sasl python3-pytest python3-objgraph python3-mock patroni
-)
+PACKAGES_ZOOKEEPER=(zookeeper zookeeper-bin libzookeeper-mt-dev patroni python3-kazoo)
 # A real server with a client of its own, for `test/run --soak`. Debian 13 does not have it.
 # shellcheck disable=SC2034
 PACKAGES_CLICKHOUSE=()
@@ -73,7 +65,7 @@ PACKAGES_CLICKHOUSE=()
 # What test/kubernetes needs beside test/kubernetes/tools. To be installed unstarted.
 # test/java/packaging_test.py also uses etcd.
 # shellcheck disable=SC2034
-PACKAGES_KUBERNETES=(etcd-server busybox python3-yaml python3-cryptography)
+PACKAGES_KUBERNETES=(etcd-server busybox)
 # What containerd and Podman of test/kubernetes/tools need, for `test/run --soak`. To be
 # installed unstarted. uidmap and skopeo bring Podman's libraries.
 # shellcheck disable=SC2034
@@ -82,10 +74,10 @@ PACKAGES_CONTAINERS=(
 )
 # What deploy/package needs beside.
 # shellcheck disable=SC2034
-PACKAGES_PACKAGE=(debhelper dh-python fakeroot lintian "${PACKAGES_SITE[@]}")
+PACKAGES_PACKAGE=(debhelper fakeroot lintian "${PACKAGES_SITE[@]}")
 # What test/fuzz/run needs beside: clang with libFuzzer and the sanitizers.
 # shellcheck disable=SC2034
-PACKAGES_FUZZ=(clang libclang-rt-dev)
+PACKAGES_FUZZ=(clang-22 libclang-rt-22-dev)
 
 # The gRPC of the private environment, the archive and the container image.
 # shellcheck disable=SC2034
@@ -186,6 +178,16 @@ conda_program()
 		[ -z "$program" ] || ! command -v "$program" || return 0
 	done
 	return 1
+}
+
+# conda's Python has its own authorities, which lack that of a company's proxy or mirror.
+use_system_authorities()
+{
+	local bundle
+
+	for bundle in /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; do
+		[ ! -r "$bundle" ] || export SSL_CERT_FILE=${SSL_CERT_FILE:-$bundle}
+	done
 }
 
 conda_create() # PROGRAM DIRECTORY PACKAGE_OR_OPTION...

@@ -1,5 +1,5 @@
 # Builds the bundle: chubbyd with all its libraries, the static tool, their licences and their SBOM.
-# deploy/archive and deploy/image package it. They source this file after deploy/packages.sh.
+# deploy/archive and deploy/image package it. They source this file after deploy/toolchain.sh.
 # shellcheck shell=bash
 
 BUNDLE_SOURCE=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -24,7 +24,7 @@ bundle_prepare() # ARCH WORK
 	# Line tables let a debugger name inlined functions too.
 	local options=(-Dtests=false -Ddebug_variables=false -Db_lto=true)
 
-	packages_ensure "${PACKAGES_BUILD[@]}" "${PACKAGES_BUNDLE[@]}"
+	toolchain_ensure "${PACKAGES_BUILD[@]}" "${PACKAGES_BUNDLE[@]}"
 	mkdir -p "$at"
 	if [ "$arch" != "$(dpkg --print-architecture)" ]; then
 		triplet=$(cross_triplet "$arch")

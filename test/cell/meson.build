@@ -212,7 +212,7 @@ cell_tests = [
   ['peers',            'cell',    120, 'holder'],
   ['pki',              'gate',    120, ''],
   ['publish',          'cell',    120, ''],
-  ['dependencies',     'gate',    120, ''],
+  ['dependencies',     'gate',    240, ''],
   ['recipe_pages',     'cell',    180, ''],
   ['recipes',          'gate',    600, 'recipes'],
   ['queue_deploy',     'cell',    120, ''],

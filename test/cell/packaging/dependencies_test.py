@@ -16,14 +16,17 @@ NOT_ROOT = {"id": "echo 1000", "dpkg-query": "exit 1", "apt-get": "exit 1"}
 SUDO = '[ "$1" != -n ] || exit 1; echo "sudo $*" >>"$HOME/calls"'
 CONDA = 'echo "conda $*" >>"$HOME/calls"; mkdir -p "$4/bin"'
 NO_GRPC = 'case "$*" in *grpc*) exit 1 ;; esac; exec /usr/bin/pkg-config "$@"'
+INSTALLED = 'exec /usr/bin/dpkg-query "$@"'
+OLD_COMPILERS = dict.fromkeys(("cc", "gcc", "gcc-16", "clang-22", "clang"), "exit 1")
 
 
-def choose(stand_ins, terminal=False, install="yes", runs=1):
+def choose(stand_ins, terminal=False, install="yes", runs=1, shown="${PATH%%:*}", **variables):
     """Returns the first directory in PATH, what was installed, and the messages."""
     cases.needs("/usr/bin/meson", "/usr/bin/pkg-config")
     with tempfile.TemporaryDirectory() as home:
         os.mkdir(f"{home}/bin")
-        for name, script in {**NOT_ROOT, "sudo": SUDO, "micromamba": CONDA, **stand_ins}.items():
+        for name, script in {**NOT_ROOT, "sudo": SUDO, "micromamba": CONDA, "cc": "exit 0",
+                             **stand_ins}.items():
             pathlib.Path(home, "bin", name).write_text(f"#!/bin/sh\n{script}\n")
             os.chmod(f"{home}/bin/{name}", 0o755)
         calls = pathlib.Path(home, "calls")
@@ -32,9 +35,11 @@ def choose(stand_ins, terminal=False, install="yes", runs=1):
         for _ in range(runs):
             r = subprocess.run(
                 ["bash", "-c", f'. "$0"; dependencies_ensure build build "{install}" >&2; '
-                 'dependencies_advise server; echo "${PATH%%:*}"', f"{TOP}/deploy/dependencies.sh"],
+                 f'dependencies_advise library server; echo "{shown}"',
+                 f"{TOP}/deploy/dependencies.sh"],
                 stdin=screen if terminal else subprocess.DEVNULL, capture_output=True, text=True,
-                env={"HOME": home, "PATH": f"{home}/bin:/usr/bin:/bin"}, cwd=home, check=True)
+                env={"HOME": home, "PATH": f"{home}/bin:/usr/bin:/bin", **variables}, cwd=home,
+                check=True)
         os.close(keyboard)
         os.close(screen)
         return r.stdout.strip().replace(home, "~"), calls.read_text(), r.stderr
@@ -69,3 +74,25 @@ def names_what_is_missing():
         _, calls, said = choose({"pkg-config": NO_GRPC, "micromamba": conda}, install=install)
         assert calls == "", calls
         assert "missing:\n  gRPC 1.51 or later (Debian package: libgrpc-dev)\nInstall" in said, said
+
+
+@case
+def own_compiler():
+    """the caller's compiler is kept although Debian's tools come first, and an old one is passed"""
+    shown = "${PATH%%:*} ${CC#*ccache }"
+    for stand_ins, variables, compiler in (
+            (OLD_COMPILERS | {"gcc-16": "exit 0"}, {}, "~/bin/gcc-16"),
+            ({"other": "exit 0"}, {"CC": "other -m64"}, "~/bin/other -m64")):
+        chosen, calls, _ = choose(stand_ins | {"dpkg-query": INSTALLED}, shown=shown, **variables)
+        assert (chosen, calls) == (f"/usr/sbin {compiler}", ""), (chosen, calls)
+
+
+@case
+def old_compiler():
+    """without a current compiler, one is installed, or the message names those that serve"""
+    assert " clang-22" in choose(OLD_COMPILERS, terminal=True)[1]
+    calls = choose(OLD_COMPILERS)[1]
+    assert calls.count("conda create") == 1 and calls.endswith(" gcc=16\n"), calls
+    _, calls, said = choose(OLD_COMPILERS, install="")
+    assert calls == "" and "GCC 16 or clang 22, or a later version (Debian" in said, said
+    assert "in place of CC=gcc (Debian" in choose(OLD_COMPILERS, install="", CC="gcc")[2]

@@ -36,9 +36,9 @@ git clone --quiet --no-local . /home/anna/chubby
 chown -R anna: /home/anna/chubby
 su - anna -c 'cd chubby && test/run'
 """
-WITH_COMPILER = """
+WITH_USER = """
 apt-get -qq update
-apt-get -qq install -y --no-install-recommends gcc libc6-dev ca-certificates
+apt-get -qq install -y --no-install-recommends ca-certificates
 useradd --create-home anna
 chown -R anna: .
 """
@@ -69,7 +69,9 @@ def machine(release):
 
 def first_commands(release, version):
     with machine(release) as root:
+        began = time.monotonic()
         said = run(*INSIDE, root, QUICKSTART)
+        print(f"the first lock after {time.monotonic() - began:.0f} s", flush=True)
         assert f'alone on "{version}"' in said, said
         for script in "test/run", AS_USER:
             began = time.monotonic()
@@ -77,6 +79,7 @@ def first_commands(release, version):
             took_s = time.monotonic() - began
             print(f"{said.splitlines()[-1]} in {took_s:.0f} s", flush=True)
             assert re.search(r"\n[1-9]\d* passed, 0 failed, \d+ skipped\n$", said), said[-3000:]
+            assert "skip those of the Python client" in said, said[:3000]
         # The other user's run builds everything, and installs nothing.
         cases.within(600, took_s, "test/run in a fresh clone")
 
@@ -95,10 +98,10 @@ def debian_13():
 
 @case
 def without_root():
-    """for a user who has only a C compiler and micromamba"""
+    """for a user who has only micromamba"""
     cases.needs("micromamba")
     with machine("bookworm") as root:
-        run(*INSIDE, root, WITH_COMPILER)
+        run(*INSIDE, root, WITH_USER)
         shutil.copy(shutil.which("micromamba"), f"{root}/usr/local/bin")
         shutil.copy("/etc/ssl/certs/ca-certificates.crt", f"{root}/etc/ssl/certs")
         said = run(*INSIDE, root, f"su anna -c {shlex.quote(QUICKSTART + 'test/run')}")

@@ -88,10 +88,6 @@ case $words in
 *" start "* | *" enable --now "*) start ;;
 esac
 """
-PYTHON_PROGRAM = """import chubby, importlib.metadata
-with chubby.Client() as client, client.lock("/ls/local/python") as lock:
-    print(chubby.__file__, lock.token > 0, bool(importlib.metadata.version("chubby-lock")))
-"""
 
 
 def run(*words, timeout=900, **more):
@@ -126,7 +122,7 @@ def prepare(at):
     run(*chroot, "apt-get update && apt-get install -y --no-install-recommends "
         "/root/packages/*.deb", env=env)
     # The libraries of others stay, as on a machine that has them for other programs.
-    names = "chubbyd chubby libchubby0 libchubby-dev python3-chubby chubby-doc"
+    names = "chubbyd chubby libchubby0 libchubby-dev chubby-doc"
     run(*chroot, f"apt-get purge -y {names} && apt-get clean && rm -rf /var/lib/chubby", env=env)
     for machine in MACHINES:
         run("cp", "-al", f"{at}/{DESK}", f"{at}/{machine}")
@@ -406,18 +402,6 @@ def upgrade():
 
 
 @case
-def python():
-    """with the packages that the page names, Debian's Python takes a lock; a removal leaves
-    nothing that could be imported"""
-    with open(f"{TOP}/docs/client-packages.md", encoding="utf-8") as f:
-        WORLD.on(DESK, re.search(r"(?m)^apt-get install .*python3-chubby_.*$", f.read()).group())
-    said = WORLD.on(DESK, f"python3 - <<'END'\n{PYTHON_PROGRAM}END")
-    assert said.split() == ["/usr/lib/python3/dist-packages/chubby/__init__.py", "True", "True"]
-    WORLD.on(DESK, "apt-get remove -y python3-chubby\n"
-             "test ! -e /usr/lib/python3/dist-packages/chubby")
-
-
-@case
 def contents():
     """each package has its own things, and what a shell or a compiler looks for is found"""
     WORLD.on(DESK, "apt-get install -y ./packages/*.deb")
@@ -433,7 +417,6 @@ def contents():
                         "/lib/systemd/system/chubby-gateway.service"],
             "chubby-doc": ["/usr/share/doc/chubby-doc/html/index.html",
                            "/usr/share/doc/chubby-doc/html/search/search_index.json"],
-            "python3-chubby": ["/usr/lib/python3/dist-packages/chubby/py.typed"],
             "libchubby-dev": ["/usr/include/chubby.h", "/usr/share/man/man3/chubby_lock.3.gz",
                               "/usr/share/chubby/proto/chubby/v1/chubby.proto",
                               "/usr/share/doc/libchubby-dev/examples/chubby_lock.py",

@@ -9,14 +9,14 @@ from lib import cases
 from lib import cell as cells
 from lib.cases import case, long_case
 from lib.cell import TOP
-from roots import PATH, run
+from roots import run
 
 QUICK = ["-Doptimization=0", "-Ddebug=false", "-Dwerror=true"]
 
 
 def build(room, *options, **env):
     """The compiler for C++ is one that fails, unless the caller names another."""
-    env = {**os.environ, "PATH": PATH, "CXX": "false", **env}
+    env = {**os.environ, "CXX": "false", **env}
     run("meson", "setup", *QUICK, *options, f"{room}/build", TOP, env=env)
     r = subprocess.run(["ninja", "-k0", "-C", f"{room}/build"], env=env, capture_output=True,
                        text=True, check=False)
@@ -41,18 +41,18 @@ def works(*tool):
 @cases.nightly_case
 def clang():
     """clang builds the tool alone, with all of the library's code, and without C++"""
-    cases.needs("clang")
+    cases.needs("clang-22")
     with tempfile.TemporaryDirectory() as room:
-        works(build(room, "-Dparts=tool", CC="clang"))
+        works(build(room, "-Dparts=tool", CC="clang-22"))
         assert not os.path.exists(f"{room}/build/daemon")
 
 
 @long_case
 def clang_all():
     """clang builds the whole tree"""
-    cases.needs("clang", "clang++")
+    cases.needs("clang-22", "clang++-22")
     with tempfile.TemporaryDirectory() as room:
-        build(room, CC="clang", CXX="clang++")
+        build(room, CC="clang-22", CXX="clang++-22")
 
 
 def musl_options(room):
@@ -80,14 +80,15 @@ def musl():
     cases.needs("musl-gcc")
     with tempfile.TemporaryDirectory() as room:
         works(build(room, "-Dparts=tool", "-Dstatic=true", "-Db_pie=false", *musl_options(room),
-                    CC="musl-gcc"))
+                    CC="musl-gcc", REALGCC="cc"))
 
 
 @long_case
 def arm_32():
     """the tool works on 32-bit ARM, under qemu"""
-    cases.needs("arm-linux-gnueabihf-gcc", "qemu-arm-static")
+    cases.needs("clang-22", "arm-linux-gnueabihf-gcc", "qemu-arm-static")
     with tempfile.TemporaryDirectory() as room:
-        run("bash", "-ec", '. "$0"; cross_prepare armhf "$1"', f"{TOP}/deploy/cross.sh", room)
+        run("bash", "-ec", '. "$0/toolchain.sh"; . "$0/cross.sh"; cross_prepare armhf "$1"',
+            f"{TOP}/deploy", room)
         works("qemu-arm-static", build(room, "-Dparts=tool", "-Dstatic=true", "-Db_pie=false",
                                        "--cross-file", f"{room}/cross.ini"))

@@ -53,8 +53,7 @@ QUICK = ["-Doptimization=0"]  # what is tested is whether it builds, not how wel
 
 
 def run(*words: str, at: str | None = None, **more: str) -> str:
-    # The system's Python knows the packages that the code generator needs.
-    env = dict(os.environ, PATH="/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL="C.UTF-8", **more)
+    env = dict(os.environ, LC_ALL="C.UTF-8", **more)
     r = subprocess.run(words, cwd=at, env=env, capture_output=True, text=True, timeout=300,
                        check=False)
     assert r.returncode == 0, f"{' '.join(words)[:200]}\n{(r.stdout + r.stderr)[-3000:]}"
