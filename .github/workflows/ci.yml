@@ -37,17 +37,11 @@ jobs:
     steps:
       - name: Install what the checkout needs
         run: apt-get update && apt-get install -y git ca-certificates curl bzip2 procps
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests build the previous release
           persist-credentials: false
-      - uses: actions/setup-go@v5
-        with:
-          go-version: '1.27'
-          cache: false
-      - uses: mamba-org/setup-micromamba@v2 # for programs from conda-forge
-        with:
-          init-shell: none
+      - uses: ./.github/actions/toolchains
       - name: Build and test
         env:
           LEVEL: ${{ inputs.level }}
@@ -56,7 +50,7 @@ jobs:
         run: |
           chown -R root: . # git refuses a checkout that belongs to another user
           .ci/run "--${LEVEL:-all}" ${SHARD:+--soak --shard "$SHARD"} ${PART:+--part "$PART"}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: test-results-${{ strategy.job-index }}

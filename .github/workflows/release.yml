@@ -17,17 +17,11 @@ jobs:
     steps:
       - name: Install what the checkout needs
         run: apt-get update && apt-get install -y git ca-certificates curl bzip2
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # deploy/version reads the tags
           persist-credentials: false
-      - uses: actions/setup-go@v5 # for the Go reference in the package chubby-doc
-        with:
-          go-version: '1.27'
-          cache: false
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
+      - uses: ./.github/actions/toolchains
       - name: Build the artifacts
         run: |
           chown -R root: . # git refuses a checkout that belongs to another user
@@ -36,7 +30,7 @@ jobs:
             exit 1
           fi
           deploy/artifacts --out dist
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release-artifacts
           path: dist
