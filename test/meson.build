@@ -1,8 +1,10 @@
-# The tests' Python needs grpcio, in a version that matches protoc and its plugin.
+# The tests' Python needs grpcio. That of test/virtualenv has it, or else the one beside its plugin.
+pythons = [meson.project_source_root() / 'build/venv/bin/python3']
 grpc_plugin = find_program('grpc_python_plugin', required: false)
 if grpc_plugin.found()
-  python = find_program(fs.parent(grpc_plugin.full_path()) / 'python3', 'python3')
+  pythons += fs.parent(grpc_plugin.full_path()) / 'python3'
 endif
+python = find_program(pythons + 'python3')
 
 # What all unit tests in C have. The compiler cannot know that a cmocka assertion that fails does not
 # return. `NAME_test CASE...` runs single cases: see unit/cases.c.

@@ -29,8 +29,8 @@ class Missing(Exception):
 
 
 def program(name: str, package: str) -> str:
-    places = [*sorted(glob.glob("/usr/lib/postgresql/*/bin"), reverse=True),
-              os.environ.get("PATH", os.defpath), "/usr/sbin"]
+    places = [os.environ.get("PATH", os.defpath),
+              *sorted(glob.glob("/usr/lib/postgresql/*/bin"), reverse=True), "/usr/sbin"]
     found = shutil.which(name, path=os.pathsep.join(places))
     if found is None:
         raise Missing(f"{name} is not installed: on Debian it is in the package {package}")
@@ -41,8 +41,7 @@ def driver(name: str) -> Any:
     try:
         return importlib.import_module(name)
     except ImportError:
-        raise Missing(f"{name} is not installed: on Debian it is in the package "
-                      f"python3-{name}") from None
+        raise Missing(f"Python has no module {name}: install it with pip") from None
 
 
 class Storage:

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs a command under a lock of a Chubby cell, speaking to it with stock gRPC for Python.
 
 usage: chubby_lock.py [--servers HOST:PORT,...] [--shared] PATH COMMAND [ARGUMENT...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Prints a file of a Chubby cell, and again after each change, also when the master changes.
 
 usage: CHUBBY_SERVERS=HOST:PORT,... chubby_watch.py PATH

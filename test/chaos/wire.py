@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """wire.py CARD CARD DELAY_MS JITTER_MS REORDER DUPLICATE: carries frames between two network cards,
 each late; a share of them (0 to 1) later than those behind it, a share of them twice.
 

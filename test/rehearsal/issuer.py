@@ -31,7 +31,8 @@ class Issuer(Track):
         whose = "peers" if file.parent.name == "peer-port" else "clients"
         signer: Any = serialization.load_pem_private_key(
             pathlib.Path(self.c.tls_of("authority"), f"{whose}-ca.key").read_bytes(), None)
-        old, now = x509.load_pem_x509_certificate(file.read_bytes()), datetime.datetime.utcnow()
+        old = x509.load_pem_x509_certificate(file.read_bytes())
+        now = datetime.datetime.now(datetime.UTC)
         new = x509.CertificateBuilder(
             old.issuer, old.subject, old.public_key(), x509.random_serial_number(),
             now - datetime.timedelta(seconds=1), now + datetime.timedelta(seconds=LIFETIME_S),

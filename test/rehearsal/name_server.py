@@ -2,6 +2,7 @@
 process and the highest priority, and fails only when it is told to."""
 from __future__ import annotations
 
+import multiprocessing
 import os
 import socket
 from multiprocessing import managers
@@ -25,7 +26,7 @@ def serve(addresses: dict[int, str]) -> names_world.Names:
 
 def start(addresses: dict[int, str]) -> Any:
     """Returns a proxy for the attributes of a names_world.Names."""
-    manager: Any = managers.BaseManager()
+    manager: Any = managers.BaseManager(ctx=multiprocessing.get_context("fork"))
     manager.register("serve", serve, getattr(managers, "NamespaceProxy"))
     manager.start()
     return manager.serve(addresses)

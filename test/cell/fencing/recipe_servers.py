@@ -20,7 +20,7 @@ from lib.cell import BUILD, TOP, wait_for
 
 HOME = Path(BUILD, "test", "fence-recipes")
 SERVERS = ["seaweedfs=4.18", "mongodb=8.3"]
-DRIVERS = ["boto3==1.45.11", "pymongo==4.20.3"]
+DRIVERS = ["boto3==1.45.16", "pymongo==4.21.0"]
 TRANSACTION_LIMIT_S = 4
 
 

@@ -46,17 +46,17 @@ print(subprocess.check_output(["chubbyd", "version", "--verbose"], text=True))
 def artifacts():
     cases.needs_root("change the root directory")
     cases.needs("micromamba")
-    env = dict(os.environ, PATH=f"/usr/bin:{os.environ['PATH']}")
     with tempfile.TemporaryDirectory(prefix="chubby-portable-") as room:
-        yield (room, ARCHIVE or run(f"{TOP}/deploy/archive", "--out", room, env=env).strip(),
-               WHEEL or run(f"{TOP}/deploy/wheel", "--out", room, env=env).strip())
+        yield (room, ARCHIVE or run(f"{TOP}/deploy/archive", "--out", room).strip(),
+               WHEEL or run(f"{TOP}/deploy/wheel", "--out", room).strip())
 
 
 def python_root(root):
     """Copies this Python and the libraries that it loads. The root has no shell."""
     python = os.path.realpath(sys.executable)
     library = os.path.dirname(os.__file__)
-    shutil.copytree(library, root + library, ignore=shutil.ignore_patterns("test", "__pycache__"))
+    shutil.copytree(library, root + library,
+                    ignore=shutil.ignore_patterns("test", "__pycache__", "site-packages"))
     loaded = run("ldd", python, *glob.glob(f"{library}/lib-dynload/*.so")).split()
     # These are parts of glibc, and every manylinux wheel may use them.
     loaded += [f"/lib/x86_64-linux-gnu/lib{name}" for name in ("pthread.so.0", "dl.so.2",
