@@ -6,7 +6,6 @@ import gc
 import glob
 import inspect
 import os
-import sys
 import threading
 import time
 from unittest import mock
@@ -145,9 +144,8 @@ async def loss_after_a_cancellation(client):
 
     with raises(chubby.LockLost):
         await asyncio.ensure_future(lose(False))
-    if sys.version_info >= (3, 11):
-        with raises(asyncio.CancelledError):
-            await asyncio.ensure_future(lose(True))
+    with raises(asyncio.CancelledError):
+        await asyncio.ensure_future(lose(True))
 
 
 @case

@@ -85,8 +85,7 @@ def connectors(kind, is_varied):
     else:
         path = f"{s.room}/demo.db"
         yield partial(sqlite3.connect, path, isolation_level=None if is_varied else "")
-        if sys.version_info >= (3, 12):
-            yield partial(sqlite3.connect, path, autocommit=is_varied)
+        yield partial(sqlite3.connect, path, autocommit=is_varied)
 
 
 def connections(*kinds):

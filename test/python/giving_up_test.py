@@ -5,7 +5,6 @@ import asyncio
 import contextlib
 import gc
 import random
-import sys
 from typing import Any, AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 
 import world
@@ -201,7 +200,7 @@ async def cancel_method(t: Target) -> None:
 
 
 WAYS = [cancel, wait_with_limit, gather, shield, first_completed, failed_body, dropped_generator,
-        closed_generator, *([timeout, task_group] if sys.version_info >= (3, 11) else [])]
+        closed_generator, timeout, task_group]
 
 
 async def give_up(way: Callable[[Target], Awaitable[None]], t: Target) -> None:

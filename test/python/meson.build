@@ -29,7 +29,5 @@ endforeach
 test('python-line_costs-long', python, args: cell_run + files('line_costs_test.py'),
   suite: ['cell', 'soak-clients'], timeout: 300, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
   depends: python_needs, is_parallel: false)
-test('python-newest', find_program(meson.current_source_dir() / 'newest'), suite: 'cell',
-  timeout: 480, env: cell_env, depends: python_needs)
 test('python-types', find_program(meson.current_source_dir() / 'check'), suite: 'lint',
   timeout: 300)

@@ -43,9 +43,10 @@ os.kill(os.getpid(), 9)
 
 def run(room, *words, **variables):
     """Runs Python with the unpacked wheel, so that pytest finds the plugin by its entry point."""
-    wheel = subprocess.check_output(
-        [sys.executable, f"{cells.TOP}/libchubby/python/build_package.py", room], text=True)
-    with zipfile.ZipFile(wheel.splitlines()[0]) as archive:
+    subprocess.run([sys.executable, "-B", "-m", "hatchling", "build", "-t", "wheel", "-d", room],
+                   cwd=f"{cells.TOP}/libchubby/python", capture_output=True, check=True,
+                   env={**os.environ, "CC": "no-such-compiler"})
+    with zipfile.ZipFile(*pathlib.Path(room).glob("*.whl")) as archive:
         archive.extractall(f"{room}/packages")
     os.makedirs(f"{room}/tmp", exist_ok=True)
     env = {**os.environ, "PYTHONPATH": f"{room}/packages", "CHUBBYD": cells.CHUBBYD,

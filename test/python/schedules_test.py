@@ -54,7 +54,7 @@ def acquired_through_a_helper_task():
                     await done.wait()
                     assert lock.is_held
 
-            assert await asyncio.ensure_future(lock.acquire())  # wait_for() does this before 3.12.
+            assert await asyncio.ensure_future(lock.acquire())  # shield() does this too.
             token = lock.token
             revoke(lock.path)
             await lost.get()

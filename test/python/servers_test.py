@@ -132,10 +132,12 @@ def gunicorn_gevent():
 @case
 def uwsgi():
     """the threads of uWSGI, which forks without Python's hooks, lose no update"""
-    cases.needs("uwsgi_python3")
     with contextlib.ExitStack() as stack:
         site = Site(stack)
-        site.count(site.serve_http("uwsgi_python3", "--http-socket", "fd://FD", "--master",
+        # Debian's uWSGI contains Debian's Python. pip compiles one, too slowly for every test run.
+        subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--ignore-installed",
+                        "--prefix", site.room, "uwsgi"], check=True)
+        site.count(site.serve_http(f"{site.room}/bin/uwsgi", "--http-socket", "fd://FD", "--master",
                                    "--processes", "2", "--threads", "3", "--die-on-term",
                                    "--disable-logging", "--wsgi-file", "served.py"))
 

@@ -63,9 +63,9 @@ async def call(a: Attempt, kind: str, path: str, arguments: tuple[object, ...],
     async def once() -> T:
         recipe = _Recipe(session, kind)
         try:
-            return await a.in_thread(
-                functools.partial(session.use, recipe.run, (n.encode(path), *arguments), work),
-                undo)
+            run: Callable[[], T] = functools.partial(
+                session.use, recipe.run, (n.encode(path), *arguments), work)
+            return await a.in_thread(run, undo)
         except Cancelled:
             session.require_open()
             raise

@@ -6,7 +6,6 @@ hide the kind of a function, so only the result of a call is reliable.
 from __future__ import annotations
 
 import contextlib
-import dis
 import inspect
 import types
 from collections.abc import Coroutine
@@ -20,15 +19,13 @@ GENERATOR_ADVICE = ("Its body would run without the lock, or never. Use `with lo
 # These are the classes of contextlib that wrap an object, with the attribute that holds it.
 _WRAPPERS = [(getattr(contextlib, name), attribute) for name, attribute in (
     ("_GeneratorContextManagerBase", "gen"), ("closing", "thing"), ("aclosing", "thing"),
-    ("nullcontext", "enter_result")) if hasattr(contextlib, name)]
+    ("nullcontext", "enter_result"))]
 
 
 def _unwrapped(result: object) -> Any:
-    # isinstance() would read __class__, which makes a lazy proxy load its object. issubclass()
-    # crashes Python 3.8 for some built-in types, until an attribute of the type has been read.
-    bases = type(result).__mro__
+    # isinstance() would read __class__, which makes a lazy proxy load its object.
     for kind, attribute in _WRAPPERS:
-        if kind in bases:
+        if issubclass(type(result), kind):
             return _unwrapped(getattr(result, attribute, None))
     return result
 
@@ -36,16 +33,8 @@ def _unwrapped(result: object) -> Any:
 def _is_unstarted_generator(value: Any) -> bool:
     if issubclass(type(value), types.GeneratorType):
         return inspect.getgeneratorstate(value) == inspect.GEN_CREATED
-    if not issubclass(type(value), types.AsyncGeneratorType):
-        return False
-    generator: Any = value
-    frame = generator.ag_frame
-    if frame is None or generator.ag_running:
-        return False
-    if hasattr(generator, "ag_suspended"):  # Python 3.12 added this attribute.
-        return not generator.ag_suspended
-    return bool(frame.f_lasti < 0
-                or dis.opname[frame.f_code.co_code[frame.f_lasti]] == "RETURN_GENERATOR")
+    return (issubclass(type(value), types.AsyncGeneratorType)
+            and inspect.getasyncgenstate(value) == inspect.AGEN_CREATED)
 
 
 def checked(function: object, result: T) -> T:

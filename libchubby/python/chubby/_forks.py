@@ -7,7 +7,6 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-import threading
 import traceback
 from typing import Any, Callable, Iterator
 
@@ -43,21 +42,7 @@ def _after_fork() -> None:
     global _pid
     _pid = 0  # In a new namespace, a child may have the number of its parent.
     _mutexes.clear()
-    _repair_main_thread()
     _begin_child()
-
-
-def _repair_main_thread() -> None:
-    """Lets a child that was forked from a thread of the C library exit normally.
-
-    `threading` represents such a thread by a dummy object, for example once it has logged. Older
-    Pythons make that object the child's main thread, and then fail an assertion at the exit.
-    """
-    module: Any = threading
-    kind = type(threading.main_thread())
-    if sys.version_info < (3, 13) and (kind.__module__, kind.__name__) == (
-            "threading", "_DummyThread"):
-        module._main_thread = module._MainThread()
 
 
 @contextlib.contextmanager

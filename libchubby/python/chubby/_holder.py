@@ -230,7 +230,7 @@ class Holder(Waiter):
                        then: Callable[[Hold], T]) -> T | None:
         """Returns then(hold), or None if the time is over. Call `_ledger.ask(asker)` first.
 
-        The present task may acquire for another one, as under wait_for().
+        The present task may acquire for another one, as under shield().
         """
         grant = hold = None
         observer = self._client._whole_client._observer

@@ -166,7 +166,7 @@ class Mariadb(Dialect):
 
 class Sqlite(Dialect):
     def in_transaction(self) -> bool:
-        # With autocommit=False (Python 3.12), a transaction is always open. Joining it is safe,
+        # With autocommit=False, a transaction is always open. Joining it is safe,
         # because SQLite's transactions are serializable.
         return bool(self.db.in_transaction) and getattr(self.db, "autocommit", None) is not False
 

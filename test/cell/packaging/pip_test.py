@@ -1,8 +1,8 @@
 """The Python package as pip installs it into a new virtual environment: from a git URL, from the
 sdist, and for editing. Each installation takes a lock in a real cell.
 
-pip gets no index, and no cache or settings of this machine, so it can download nothing. The git
-repository is made here from the working tree, so changes are tested before they are committed.
+Apart from one download of Hatchling, pip gets no index, and no cache or settings of this machine.
+The git repository is made from the working tree, so changes are tested before they are committed.
 To save time, pip finds no compiler except in the cases that test the compilation.
 """
 import contextlib
@@ -44,19 +44,22 @@ def virtual_environment():
     with tempfile.TemporaryDirectory() as room:
         ROOM = Path(room).resolve()
         run(sys.executable, "-m", "venv", "venv")
+        subprocess.run([ROOM / "venv/bin/pip", "download", "--quiet", "--dest", ROOM / "backend",
+                        "hatchling", "editables"], check=True)
         yield
 
 
-def run(*words, status=0, cell=None, **variables):
+def run(*words, status=0, cell=None, cwd=None, **variables):
     env = {name: value for name, value in (cell.env if cell else os.environ).items()
            if not name.startswith(("PIP_", "GIT_", "PYTHON"))}
     env.update(PIP_CONFIG_FILE=os.devnull, PIP_NO_INDEX="1", PIP_NO_CACHE_DIR="1",
+               PIP_FIND_LINKS=str(ROOM / "backend"), PYTHONDONTWRITEBYTECODE="1",
                PIP_DISABLE_PIP_VERSION_CHECK="1", GIT_CONFIG_GLOBAL=os.devnull,
                CC="no-such-compiler", XDG_DATA_HOME=str(ROOM / "data"),
                CHUBBY_LIBRARY=os.path.abspath(f"{cells.BUILD}/libchubby/libchubby.so.0"))
     env.update(variables)
-    r = subprocess.run(words, env=env, cwd=ROOM, capture_output=True, text=True, timeout=240,
-                       check=False)
+    r = subprocess.run(words, env=env, cwd=cwd or ROOM, capture_output=True, text=True,
+                       timeout=240, check=False)
     assert r.returncode == status, f"status {r.returncode} of {words}\n{r.stdout}{r.stderr}"
     return r.stdout if status == 0 else r.stderr
 
@@ -74,8 +77,8 @@ def checkout(name):
 
 def build(package, out):
     """Returns the paths of the wheel and of the sdist."""
-    said = run(sys.executable, package / "build_package.py", ROOM / out)
-    return [Path(line) for line in said.splitlines()]
+    run(sys.executable, "-m", "hatchling", "build", "-d", ROOM / out, cwd=package)
+    return ROOM / out / f"{STEM}-py3-none-any.whl", ROOM / out / f"{STEM}.tar.gz"
 
 
 def install(*what, **variables):
@@ -156,7 +159,8 @@ def private_environment():
     wheel, sdist = build(TOP / "libchubby/python", "private-out")
     wheel.unlink()
     machine = {"CC": COMPILER, "PKG_CONFIG": "no-such-program", **cache("stale-cache"),
-               "XDG_DATA_HOME": str(ROOM / "private"), "PIP_FIND_LINKS": str(sdist.parent)}
+               "XDG_DATA_HOME": str(ROOM / "private"),
+               "PIP_FIND_LINKS": f"{sdist.parent} {ROOM}/backend"}
     install("chubby-lock", **machine)
     environment = ROOM / "private/chubby/environment"
     (environment / "bin").mkdir(parents=True)
@@ -187,7 +191,7 @@ def without_compiler():
     _, sdist = build(TOP / "libchubby/python", "not-compiled")
     install(sdist, CHUBBY_LIBRARY="")
     said = import_error()
-    assert "missing:\na C compiler (Debian package: build-essential)\n\n" in said, said
+    assert re.search(r"missing:\nGCC 16 .* \(Debian package: clang-22\)\n\n", said), said
     lock_and_uninstall()
 
 
@@ -211,7 +215,7 @@ def reproducible():
     with tarfile.open(sdist) as archive:
         assert {entry.name.split("/")[0] for entry in archive} == {STEM}
     run("tar", "-xf", sdist)
-    (ROOM / STEM / "chubby/__init__.py").chmod(0o700)
+    (ROOM / STEM / "chubby/__init__.py").chmod(0o600)
     for first, second in zip((wheel, sdist), build(ROOM / STEM, "second-out")):
         assert first.read_bytes() == second.read_bytes(), first.name
 
@@ -221,5 +225,5 @@ def torn_out():
     """without the rest of the repository, the backend says what it lacks"""
     top = checkout("torn")
     (top / "meson.build").unlink()
-    said = run(sys.executable, top / "libchubby/python/build_package.py", "torn-out", status=1)
-    assert "cannot read the version" in said, said
+    said = install(top / "libchubby/python", status=1)
+    assert "file does not exist: ../../meson.build" in said, said
