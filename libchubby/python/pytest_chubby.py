@@ -22,13 +22,20 @@ def pytest_configure(config: pytest.Config) -> None:
 def chubby_cell(request: pytest.FixtureRequest,
                 monkeypatch: pytest.MonkeyPatch) -> Iterator[chubby.testing.Cell]:
     """A new cell for this test. The environment variables of chubby point to it."""
+    import multiprocessing
+
     from chubby.testing import Cell
 
     marker = request.node.get_closest_marker("chubby_cell")
     with Cell(*marker.args, **marker.kwargs) if marker else Cell() as cell:
         for name, value in cell.env.items():
             monkeypatch.setenv(name, value)
+        # A fork server would give its workers the variables of the test that first used it.
+        method = multiprocessing.get_start_method(allow_none=True)
+        if method in (None, "forkserver"):
+            multiprocessing.set_start_method("spawn", force=True)
         yield cell
+        multiprocessing.set_start_method(method, force=True)
 
 
 @pytest.fixture

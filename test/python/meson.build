@@ -16,7 +16,8 @@ foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'm
     'waiters', 'backoff', 'line_costs',
     'fenced_file', 'holds', 'sharing', 'greenlets', 'servers', 'alike', 'shards', 'cells', 'per_key',
     'reserve', 'safety', 'shutdown', 'callables', 'exit', 'barrier_restart', 'claims',
-    'pools', 'outage', 'pytest_plugin', 'essentials', 'fenced_transaction', 'giving_up']
+    'pools', 'outage', 'pytest_plugin', 'essentials', 'fenced_transaction', 'giving_up',
+    'pickled', 'interpreters']
   test('python-' + name, python, args: cell_run + files(name + '_test.py'),
     suite: ['cell', python_suites.get(name, [])],
     timeout: 360, priority: 100, env: cell_env, depends: python_needs)
@@ -29,5 +30,7 @@ endforeach
 test('python-line_costs-long', python, args: cell_run + files('line_costs_test.py'),
   suite: ['cell', 'soak-clients'], timeout: 300, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
   depends: python_needs, is_parallel: false)
+test('python-free-threaded', find_program(meson.current_source_dir() / 'free-threaded'),
+  suite: ['cell', 'soak-clients'], timeout: 900, env: cell_env, depends: python_needs)
 test('python-types', find_program(meson.current_source_dir() / 'check'), suite: 'lint',
   timeout: 300)

@@ -29,6 +29,19 @@ def test_options(chubby_cell):
     with chubby.Client() as client, client.lock("/ls/berlin/job"):
         pass
 """
+WORKERS = """
+import chubby, concurrent.futures, pytest
+
+def work():
+    with chubby.Client() as client, client.lock("/ls/local/job") as hold:
+        return hold.fence_name
+
+@pytest.mark.parametrize("name", [pytest.param(name, marks=pytest.mark.chubby_cell(name=name))
+                                  for name in ("berlin", "tokyo")])
+def test_worker(chubby_cell, name):
+    with concurrent.futures.ProcessPoolExecutor(1) as pool:
+        assert pool.submit(work).result() == f"/ls/{name}/job"
+"""
 KILLED = """
 import chubby.testing, os, threading
 cells = []
@@ -68,6 +81,14 @@ def fixtures():
         said = pytest(room, TESTS)
         assert "3 passed" in said, said
         assert not [name for name in os.listdir(f"{room}/tmp") if name.startswith("chubby")]
+
+
+@case
+def workers():
+    """the workers of multiprocessing reach the cell of their own test"""
+    with tempfile.TemporaryDirectory() as room:
+        said = pytest(room, WORKERS)
+        assert "2 passed" in said, said
 
 
 @case

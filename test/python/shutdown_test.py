@@ -104,6 +104,37 @@ def from_inside():
 
 
 @case
+def eager_tasks():
+    """work that an eager task begins at once may close its client, or exit the program"""
+    async def main():
+        asyncio.get_running_loop().set_task_factory(asyncio.eager_task_factory)
+        client = aio.Client()
+
+        async def work(_):
+            await client.close(timeout=PATIENCE_S)
+
+        async def lead(work):
+            async for term in client.lead(path()):
+                await work(term)
+
+        for form in lead, client.election(path()).run, client.shards(path(), 1).run:
+            with logged() as lines, raises(chubby.ChubbyError):
+                await asyncio.ensure_future(form(work))
+            assert not any("did not stop" in line for line in lines.queue), lines.queue
+
+    asyncio.run(main())
+    ended(python("""
+import asyncio, chubby.aio, sys
+async def work(_):
+    sys.exit(7)
+async def main():
+    asyncio.get_running_loop().set_task_factory(asyncio.eager_task_factory)
+    await chubby.aio.Client().shards(sys.argv[1], 1).run(work)
+asyncio.run(main())
+""", path()), 7)
+
+
+@case
 def blocked_work():
     """close() ends a wait in which the work is blocked"""
     def work(_):

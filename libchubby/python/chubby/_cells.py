@@ -4,6 +4,7 @@ from __future__ import annotations
 import ctypes
 
 from . import _native as n
+from ._environment import Variables
 from ._native import lib
 from ._session import checked, configuration
 
@@ -18,9 +19,9 @@ def path_of_sequencer(sequencer: str) -> str:
     return "".join(sequencer.partition("/ls/")[1:])
 
 
-def is_covered(settings: dict[str, str], cell: str) -> bool:
+def is_covered(settings: dict[str, str], variables: Variables | None, cell: str) -> bool:
     """Tells whether the paths of the cell belong to a session with these settings."""
     covers = ctypes.c_bool()
-    with configuration(settings) as config:
+    with configuration(settings, variables) as config:
         checked(lib.chubby_config_covers, config, n.encode(cell), covers)
     return covers.value

@@ -306,7 +306,8 @@ class Removal:
 
     def _put_back(self, data: bytes) -> None:
         """Has a session of its own, because the application may close its client meanwhile."""
-        session = Session(self.attempt.session.settings, lambda _state: None)
+        former = self.attempt.session
+        session = Session(former.settings, former.variables, lambda _state: None)
         with contextlib.closing(session), session.finishing():
             run(put(BlockingAttempt(lambda: session, None), self._path, data))
 

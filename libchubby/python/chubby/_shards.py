@@ -155,7 +155,7 @@ class _Worker(Work):
     def run(self, group: BaseShards, a: Attempt) -> None:
         number = callbacks.register(self.work)
         try:
-            with configuration(group._client._settings) as config:
+            with configuration(group._client._settings, group._client._variables) as config:
                 self._make(group)
                 checked(lib.chubby_shards_run, self._pointer, config, _on_work, number)
         except BaseException as error:
