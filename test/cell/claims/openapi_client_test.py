@@ -13,7 +13,7 @@ from lib.cases import case
 from lib.cell import TOP, Cell
 from lib.http_gateway import HttpGateway
 
-GENERATOR, VERSION = "openapi-generator-cli", "7.10.0"
+GENERATOR, VERSION = "openapi-generator-cli", "7.27.0"
 COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy"
 SECRET = "0123456789abcdef"
 

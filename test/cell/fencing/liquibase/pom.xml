@@ -6,6 +6,7 @@
   <artifactId>liquibase</artifactId>
   <version>0</version>
   <dependencies>
+    <!-- Liquibase 5 is not open source. -->
     <dependency>
       <groupId>org.liquibase</groupId>
       <artifactId>liquibase-core</artifactId>
