@@ -4,7 +4,10 @@
 <!-- For `mvn -N checkstyle:check`. The compiler checks the Javadoc. -->
 <module name="Checker">
   <module name="FileTabCharacter"/>
-  <module name="LineLength"><property name="max" value="100"/></module>
+  <module name="LineLength">
+    <property name="max" value="100"/>
+    <property name="ignorePattern" value="^import "/>
+  </module>
   <module name="NewlineAtEndOfFile"/>
   <module name="TreeWalker">
     <module name="AvoidStarImport"/>
