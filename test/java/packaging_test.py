@@ -123,12 +123,13 @@ def sources_and_license():
 
 @case
 def declared_license():
-    """each published POM declares the license, although it has no parent"""
-    with tempfile.TemporaryDirectory() as room, java.alone():
-        java.maven(cells.TOP, room, "flatten:flatten@default")
-        names = [ElementTree.parse(pom).findtext("{*}licenses/{*}license/{*}name")
-                 for pom in Path(room).glob("*/.flattened-pom.xml")]
-    assert names == ["Apache-2.0"] * 5, names
+    """the POM of each module inherits the license from a parent that a repository can resolve"""
+    top = Path(cells.TOP, "libchubby/java")
+    parent = ElementTree.parse(top / "pom.xml")
+    assert parent.findtext("{*}licenses/{*}license/{*}name") == "Apache-2.0"
+    parents = [[ElementTree.parse(pom).findtext(f"{{*}}parent/{{*}}{field}")
+                for field in ("groupId", "artifactId")] for pom in top.glob("*/pom.xml")]
+    assert parents == [["chubby", "chubby-parent"]] * 4, parents
 
 
 @case

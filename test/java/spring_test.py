@@ -1,5 +1,4 @@
-"""Our jars work with the oldest and the newest supported JDK, Spring Boot and ShedLock."""
-import contextlib
+"""Our jars work in applications that use Spring Boot and ShedLock."""
 import functools
 import json
 import os
@@ -14,9 +13,9 @@ from lib import cases, java
 from lib import cell as cells
 from lib.cases import case
 
-BOOT_3, BOOT_4 = VERSIONS = "3.2.12", "4.2.1"
-SHEDLOCKS = {"6.0.2": BOOT_3, "7.12.0": BOOT_4}
-JDKS = 17, 25
+BOOT = "4.2.1"
+# Only a version that differs from our default shows whose choice Maven keeps.
+SHEDLOCKS = "7.0.0", "7.12.0"
 FILES = f"{cells.TOP}/test/java/spring"
 PAGE = pathlib.Path(cells.TOP, "docs/spring.md").read_text(encoding="utf-8")
 DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0"
@@ -31,68 +30,49 @@ def run(words, **how):
 
 
 @functools.cache
-def jars(version):
+def jars():
     """Returns the class path of an application: our two jars, and Spring Boot's starters."""
-    listing = pathlib.Path(java.ROOM, f"spring-boot-{version}")
+    listing = pathlib.Path(java.ROOM, "spring-boot-starters")
     with java.alone():
-        java.maven(cells.TOP, java.ROOM, "-f", FILES, f"-Dboot.version={version}",
+        java.maven(cells.TOP, java.ROOM, "-f", FILES, f"-Dboot.version={BOOT}",
                    "dependency:build-classpath", f"-Dmdep.outputFile={listing}")
         starters = listing.read_text(encoding="utf-8").strip().split(":")
     return [java.class_path("spring-boot")[1], java.class_path()[1], *starters]
 
 
-@functools.cache
-def jvm(release):
-    """Returns the program of this JDK, from the machine or else from conda-forge."""
-    own = pathlib.Path(java.ROOM, f"jdk-{release}")
-    for home in *pathlib.Path("/usr/lib/jvm").glob("*"), own / "lib/jvm":
-        with contextlib.suppress(OSError):
-            if re.search(f'JAVA_VERSION="{release}\\b', (home / "release").read_text("utf-8")):
-                return str(home / "bin/java")
-    cases.needs("micromamba")
-    run(["micromamba", "create", "-qy", "-p", own, "--override-channels", "-c", "conda-forge",
-         f"openjdk={release}"])
-    return str(own / "lib/jvm/bin/java")
-
-
-def command(paths, *words, program="java"):
-    return [program, *java.FLAGS, "-cp", ":".join(paths), *words]
+def command(paths, *words):
+    return ["java", *java.FLAGS, "-cp", ":".join(paths), *words]
 
 
 def compile_in(directory, paths, *sources):
-    # The oldest Spring Boot cannot read the class files of the newest JDK.
-    run(["javac", *(f"-J{flag}" for flag in java.FLAGS), "-proc:none", f"--release={JDKS[0]}",
-         "-cp", ":".join(paths), "-d", ".", *sources], cwd=directory)
+    run(["javac", *(f"-J{flag}" for flag in java.FLAGS), "-proc:none", "-cp", ":".join(paths),
+         "-d", ".", *sources], cwd=directory)
 
 
 @case
 def contract():
-    """the tests of the registry and the auto-configuration pass with both versions"""
+    """the tests of the registry and the auto-configuration pass with Spring Boot's starters"""
     tests, *others = java.class_path("spring-boot")
     junit = [jar for jar in others if re.match("junit|opentest4j", os.path.basename(jar))]
     env = {name: value for name, value in os.environ.items() if not name.startswith("CHUBBY_")}
-    for version, release in zip(VERSIONS, JDKS):
-        said = run(command([tests, *jars(version), *junit],
-                           "org.junit.platform.console.ConsoleLauncher", "execute",
-                           "--fail-if-no-tests", "--disable-ansi-colors", "--scan-class-path",
-                           tests, program=jvm(release)),
-                   env=dict(env, CHUBBYD=cells.CHUBBYD, CHUBBY=cells.CHUBBY, CHUBBY_CELLS=""))
-        print(version, *re.findall(r"\d+ tests successful", said))
+    said = run(command([tests, *jars(), *junit], "org.junit.platform.console.ConsoleLauncher",
+                       "execute", "--fail-if-no-tests", "--disable-ansi-colors",
+                       "--scan-class-path", tests),
+               env=dict(env, CHUBBYD=cells.CHUBBYD, CHUBBY=cells.CHUBBY, CHUBBY_CELLS=""))
+    print(*re.findall(r"\d+ tests successful", said))
 
 
 @case
 def documented_versions():
     """the manual names the versions that this file tests"""
-    rows = dict(re.findall(r"(?m)^\| (JDK|Spring Boot|ShedLock) \| (.*) \|$", PAGE))
-    assert rows == {name: " | ".join(".".join(str(each).split(".")[:2]) for each in versions)
-                    for name, versions in
-                    (("JDK", JDKS), ("Spring Boot", VERSIONS), ("ShedLock", SHEDLOCKS))}, rows
+    boot, oldest, newest = (version.rpartition(".")[0] for version in (BOOT, *SHEDLOCKS))
+    assert f"tested with Spring Boot {boot}, and with ShedLock {oldest} and {newest}." in PAGE
 
 
 @case
 def shedlock_versions():
     """Maven keeps the application's ShedLock beside our provider, and a job runs with it"""
-    for (version, boot), release in zip(SHEDLOCKS.items(), JDKS):
+    for version in SHEDLOCKS:
         listing = pathlib.Path(java.ROOM, f"shedlock-{version}")
         with tempfile.TemporaryDirectory() as top, java.alone():
             shutil.copytree(f"{cells.TOP}/libchubby/java", f"{top}/libchubby/java",
@@ -109,9 +89,9 @@ def shedlock_versions():
                 java.maven(top, top, "-N", f"{DEPENDENCIES}:copy",
                            f"-Dartifact=net.javacrumbs.shedlock:shedlock-{name}:{version}",
                            f"-DoutputDirectory={listing}.d")
-        paths = [*java.class_path("shedlock")[:2], f"{listing}.d/*", *jars(boot)]
+        paths = [*java.class_path("shedlock")[:2], f"{listing}.d/*", *jars()]
         with cells.Cell(1) as c, subprocess.Popen(
-                command(paths, "chubby.shedlock.SpringJob", program=jvm(release)),
+                command(paths, "chubby.shedlock.SpringJob"),
                 env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)), stdout=subprocess.PIPE,
                 text=True) as job:
             has_run = any(line.strip().isdigit() for line in job.stdout)
@@ -122,20 +102,18 @@ def shedlock_versions():
 @case
 def ahead_of_time():
     """an application that Spring has processed ahead of time has the health indicator"""
-    for version in VERSIONS if cases.LONG else [BOOT_4]:
-        paths = [".", "classes", "resources", *jars(version)]
-        with cells.Cell(1) as c:
-            room = pathlib.Path(c.path("application"))
-            room.mkdir()
-            compile_in(room, paths, f"{FILES}/Processed.java")
-            run(command(paths, "org.springframework.boot.SpringApplicationAotProcessor",
-                        "shop.Processed", "sources", "resources", "classes", "shop", "app"),
-                cwd=room)
-            compile_in(room, paths, *(room / "sources").rglob("*.java"))
-            said = run(command(paths, "-Dspring.aot.enabled=true", "-Dchubby.health.timeout=60s",
-                               "shop.Processed"),
-                       cwd=room, env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)))
-            assert "AOT-processed" in said and "chubby is UP" in said, said
+    paths = [".", "classes", "resources", *jars()]
+    with cells.Cell(1) as c:
+        room = pathlib.Path(c.path("application"))
+        room.mkdir()
+        compile_in(room, paths, f"{FILES}/Processed.java")
+        run(command(paths, "org.springframework.boot.SpringApplicationAotProcessor",
+                    "shop.Processed", "sources", "resources", "classes", "shop", "app"), cwd=room)
+        compile_in(room, paths, *(room / "sources").rglob("*.java"))
+        said = run(command(paths, "-Dspring.aot.enabled=true", "-Dchubby.health.timeout=60s",
+                           "shop.Processed"),
+                   cwd=room, env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)))
+        assert "AOT-processed" in said and "chubby is UP" in said, said
 
 
 @case
@@ -148,44 +126,42 @@ def documented_properties():
     assert names == set(re.findall(r"(?m)^\| `(chubby\.\S+)`", section)), names
 
 
-def follow_manual(version, has_own_bean):
+def follow_manual(has_own_bean):
     shop, bean = re.findall(r"(?s)```java\n(.*?)```", PAGE)
     properties = re.search(r"(?s)```properties\n(.*?)```", PAGE).group(1)
     if has_own_bean:
         shop = shop.replace("import", "import chubby.ChubbyClient;\nimport", 1)
         shop = shop.replace("@Bean", bean + "@Bean")
-    paths = jars(version)
+    paths = jars()
     with cells.Cell(1) as c:
         room = pathlib.Path(c.path("application"))
         room.mkdir()
         (room / "Shop.java").write_text(shop, encoding="utf-8")
         (room / "application.properties").write_text(
             re.sub("servers=.*", f"servers={c.servers}", properties), encoding="utf-8")
-        compile_in(room, paths, "Shop.java", *[f"{FILES}/Version4.java"] * (version == BOOT_4))
+        compile_in(room, paths, "Shop.java", f"{FILES}/Typed.java")
         env = dict(c.env, CHUBBY_TIMEOUT=str(START_S))
         del env["CHUBBY_SERVERS"]
         said = run(command([".", *paths], "shop.Shop"), cwd=room, env=env)
-        assert f"(v{version})" in said and re.search(r"fencing token \d+", said), said
-        assert version == BOOT_3 or "DistributedLock works" in said, said
+        assert f"(v{BOOT})" in said and re.search(r"fencing token \d+", said), said
+        assert "DistributedLock works" in said, said
         assert c.chubby("ls", "/ls/local/orders" if has_own_bean else "/ls/local/shop").stdout == ""
 
 
 @case
 def manual():
     """the examples of docs/spring.md run as printed"""
-    follow_manual(BOOT_4, has_own_bean=True)
+    follow_manual(has_own_bean=True)
     if cases.LONG:
-        follow_manual(BOOT_4, has_own_bean=False)
-        follow_manual(BOOT_3, has_own_bean=True)
-        follow_manual(BOOT_3, has_own_bean=False)
+        follow_manual(has_own_bean=False)
 
 
 @case
 def without_optional_starters():
     """the client needs neither Actuator nor Spring Integration, and uses the table of cells even
     though Spring binds CHUBBY_SERVERS to a property"""
-    paths = [jar for jar in jars(BOOT_3)
-             if not re.search("actuator|integration|spring-tx", os.path.basename(jar))]
+    optional = "actuator|health|metrics|micrometer-(core|jakarta)|integration|spring-tx"
+    paths = [jar for jar in jars() if not re.search(optional, os.path.basename(jar))]
     with cells.Cell(1, tls=False) as home, cells.Cell(1, name="far", tls=False) as far:
         table = pathlib.Path(home.path("cells"))
         table.write_text(f"[far]\nservers = {far.servers}\n", encoding="utf-8")
@@ -198,14 +174,14 @@ def without_optional_starters():
 class Application:
     """Runs ManyKeys.java."""
 
-    def __init__(self, c, version):
-        self.log = pathlib.Path(c.path(f"holds-{version}"))
-        self.output = pathlib.Path(c.path(f"output-{version}"))
+    def __init__(self, c, name):
+        self.log = pathlib.Path(c.path(f"holds-{name}"))
+        self.output = pathlib.Path(c.path(f"output-{name}"))
         self.rounds = 0
         with self.output.open("wb") as output:
             # These flags make System.gc() remove all garbage, so that a leak is not masked.
             self.process = subprocess.Popen(
-                command([java.class_path("spring-boot")[0], *jars(version)], "-Xmx96m",
+                command([java.class_path("spring-boot")[0], *jars()], "-Xmx96m",
                         "-XX:MarkSweepDeadRatio=0", "-XX:SoftRefLRUPolicyMSPerMB=0",
                         "-Dchubby.lease=60s", "chubby.spring.ManyKeys", str(self.log)),
                 env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)), stdin=subprocess.PIPE,
@@ -252,7 +228,7 @@ def many_keys():
     bounds = range(0, 100_001, 10_000) if cases.LONG else (0, 500, 2500)
     with cells.Cell(3, lease_ms=1000) as c:
         c.chubby("mkdir", "/ls/local/spring-locks")
-        applications = [Application(c, version) for version in VERSIONS]
+        applications = [Application(c, name) for name in ("a", "b")]
         cells.wait_for("both applications", lambda: all(
             a.is_idle() and a.log.exists() for a in applications), START_S)
         for first, end in zip(bounds, bounds[1:]):

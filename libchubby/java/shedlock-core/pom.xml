@@ -2,7 +2,7 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>
-    <groupId>${chubby.group}</groupId>
+    <groupId>chubby</groupId>
     <artifactId>chubby-parent</artifactId>
     <version>0.9.0</version>
   </parent>

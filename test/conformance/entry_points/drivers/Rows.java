@@ -181,7 +181,8 @@ final class Rows {
         };
         for (String parameters : List.of("CheckedRunnable", "CheckedCallable",
                 "Duration,CheckedRunnable", "Duration,CheckedCallable")) {
-            ALL.put("ChubbyLockRegistry.executeLocked(Object," + parameters + ")", execute);
+            ALL.put("ChubbyLockRegistry.obtain(Object)/executeLocked(Object," + parameters + ")",
+                    execute);
         }
     }
 

@@ -103,8 +103,9 @@ ROWS = [
            uses="ReentrantFencedLock.unlock()"),
     views("ChubbyClient.asLock(String)+ReentrantFencedLock.")[0],
     *views("ChubbyLockRegistry.obtain(Object)/", **REGISTRY),
-    *(Take(f"ChubbyLockRegistry.executeLocked(Object,{wait}{work})", LOCK, reports_loss=True,
-           waits=LIMITED if wait else None, **REGISTRY)
+    # The registry inherits these methods from Spring, which calls obtain().
+    *(Take(f"ChubbyLockRegistry.obtain(Object)/executeLocked(Object,{wait}{work})", LOCK,
+           reports_loss=True, waits=LIMITED if wait else None, **REGISTRY)
       for wait in ("", "Duration,") for work in ("CheckedRunnable", "CheckedCallable")),
     Take("ChubbyClient.claim(String,Duration)", CLAIM),
     Take("ChubbyClient.tryClaim(String,Duration,Duration)", CLAIM, waits=LIMITED),

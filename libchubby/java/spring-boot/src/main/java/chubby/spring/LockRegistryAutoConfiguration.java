@@ -8,14 +8,10 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean
 import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
 import org.springframework.context.annotation.Bean;
 import org.springframework.integration.support.locks.LockRegistry;
-import org.springframework.integration.util.CheckedCallable;
 
-/**
- * Provides a lock registry if the application uses Spring Integration 6.2 or later, and does not
- * define one.
- */
+/** Provides a lock registry if the application uses Spring Integration and does not define one. */
 @AutoConfiguration(after = ChubbyAutoConfiguration.class)
-@ConditionalOnClass({LockRegistry.class, CheckedCallable.class})
+@ConditionalOnClass(LockRegistry.class)
 @ConditionalOnBean(ChubbyProperties.class)
 @ConditionalOnSingleCandidate(ChubbyClient.class)
 public final class LockRegistryAutoConfiguration {

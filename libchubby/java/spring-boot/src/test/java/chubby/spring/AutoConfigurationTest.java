@@ -32,11 +32,13 @@ import org.springframework.beans.factory.DisposableBean;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.boot.health.actuate.endpoint.HealthEndpoint;
+import org.springframework.boot.health.actuate.endpoint.IndicatedHealthDescriptor;
+import org.springframework.boot.health.contributor.Status;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.dao.CannotAcquireLockException;
-import org.springframework.expression.spel.standard.SpelExpressionParser;
 import org.springframework.integration.support.locks.DefaultLockRegistry;
 import org.springframework.integration.support.locks.LockRegistry;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
@@ -82,7 +84,7 @@ class AutoConfigurationTest {
         }
 
         @Bean
-        LockRegistry registry() {
+        LockRegistry<Lock> registry() {
             return new DefaultLockRegistry();
         }
     }
@@ -94,17 +96,16 @@ class AutoConfigurationTest {
                 "chubby.stop-timeout=120s").properties(properties).run();
     }
 
-    /** An expression works with the classes of both Spring Boot versions. */
-    private static String health(ConfigurableApplicationContext context, String property) {
-        return new SpelExpressionParser().parseExpression("healthForPath('chubby')." + property)
-                .getValue(context.getBean("healthEndpoint"), String.class);
+    private static IndicatedHealthDescriptor health(ConfigurableApplicationContext context) {
+        return (IndicatedHealthDescriptor) context.getBean(HealthEndpoint.class)
+                .healthForPath("chubby");
     }
 
     @Test
     void aReachableCellIsUp() {
         try (var context = start(Full.class)) {
-            assertEquals("UP", health(context, "status.code"));
-            assertEquals("CONNECTED", health(context, "details['connection']"));
+            assertEquals(Status.UP, health(context).getStatus());
+            assertEquals("CONNECTED", health(context).getDetails().get("connection"));
         }
     }
 
@@ -113,8 +114,8 @@ class AutoConfigurationTest {
         try (var silent = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
              var context = start(Full.class, "chubby.servers=127.0.0.1:" + silent.getLocalPort(),
                      "chubby.health.timeout=50ms", "chubby.call-timeout=50ms")) {
-            assertEquals("DOWN", health(context, "status.code"));
-            assertTrue(health(context, "details['error']").startsWith("UNAVAILABLE"));
+            assertEquals(Status.DOWN, health(context).getStatus());
+            assertTrue(health(context).getDetails().get("error").toString().startsWith("UNAVAILABLE"));
             assertThrows(CannotAcquireLockException.class,
                     context.getBean(LockRegistry.class).obtain("a")::tryLock);
         }

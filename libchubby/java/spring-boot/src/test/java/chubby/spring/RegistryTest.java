@@ -26,6 +26,7 @@ import org.junit.jupiter.api.Timeout;
 import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.integration.leader.DefaultCandidate;
 import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
+import org.springframework.integration.support.locks.DistributedLock;
 
 /** The registry keeps the contract that users of RedisLockRegistry rely on. */
 @Timeout(120)
@@ -60,6 +61,18 @@ class RegistryTest {
         assertThrows(IllegalStateException.class, locks.obtain("a")::unlock);
         assertThrows(IllegalStateException.class, () -> locks.renewLock("a"));
         waitFor(() -> CLIENT.list(directory).isEmpty());
+    }
+
+    @Test
+    void aTimeToLiveIsIgnored() throws Exception {
+        DistributedLock lock = locks.obtain("a");
+        lock.lock(Duration.ZERO);
+        locks.renewLock("a", Duration.ZERO);
+        assertFalse(rival.obtain("a").tryLock(Duration.ofMillis(100), HANG));
+        assertTrue(lock.tryLock(Duration.ZERO, Duration.ZERO));
+        lock.unlock();
+        lock.unlock();
+        assertThrows(IllegalStateException.class, () -> locks.renewLock("a", HANG));
     }
 
     @Test
