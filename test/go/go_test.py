@@ -168,7 +168,7 @@ def own_tests():
     print(*re.findall(r"\d+ locks take.*", said))
 
 
-@case
+@long_case
 def crowd():
     """110 holders keep their locks in a failover, and open few new connections"""
     try:

@@ -6,6 +6,9 @@ go_needs = [chubbyd_exe, chubby_exe]
 go_kinds = cell_env + {'CHUBBY_TEST_KINDS': 'go'}
 test('go', python, args: [cell_run, files('go_test.py')], suite: ['cell', 'builds'], timeout: 1500,
   priority: 1200, env: cell_env, depends: go_needs)
+# With the race detector, the handshakes of 110 clients in one process need a whole processor.
+test('go-crowd', python, args: [cell_run, files('go_test.py'), 'crowd'],
+  suite: ['cell', 'alone', 'gate'], timeout: 300, env: cell_env, depends: go_needs)
 test('go-staticcheck', python, args: [cell_run, files('go_test.py'), 'staticcheck'], suite: 'lint',
   timeout: 1140, priority: 1200, env: cell_env)
 test('go-shards', python, suite: 'cell', timeout: 120, env: go_kinds, depends: go_needs,
