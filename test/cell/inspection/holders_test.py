@@ -82,7 +82,8 @@ def cycle():
         for words, status in ((["who", A], 0), (["locks"], 0), (["locks", "--graph"], 0),
                               (["deadlocks"], 1), (["session", "show", ann.id], 0)):
             text = screen(c, *words, status=status)
-            assert LONG in text and "overdue" not in text
+            assert LONG in text
+            cases.assert_timely("overdue" not in text, "these sessions never renew their leases")
             says(text, f"session {ann.id}", "has waited")
         assert [(w["session"], w["path"], w["cycle"]) for w in ask(c, "who", A)["chain"]] == [
             (ann.id, LONG, False), (bob.id, A, True)]
