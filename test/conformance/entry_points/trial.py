@@ -135,6 +135,8 @@ class Trial:
     async def take(self, row, **given):
         """Takes a lock that is free."""
         self.start_take(row, given, self.interface.waits(row)[0])
+        if "silent-line" in self.interface.features(row):
+            cases.assert_timely((await self.outcome()).what != "busy", "the call has timed out")
         self.grant = await self.outcome("granted")
         return self.grant
 

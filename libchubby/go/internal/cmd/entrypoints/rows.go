@@ -155,7 +155,11 @@ func deleteNode(s *scene, c command) error {
 	if c.verb != "Client.Delete/context" {
 		return s.client.Delete(c.ctx, c.target())
 	}
-	ctx, cancel := context.WithCancel(s.lock(c).Context())
+	deadline, isLimited := c.ctx.Deadline()
+	if !isLimited {
+		deadline = time.Now().Add(time.Hour)
+	}
+	ctx, cancel := context.WithDeadline(s.lock(c).Context(), deadline)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	return s.client.Delete(ctx, c.target())
