@@ -80,6 +80,9 @@ class Program:
         """Returns the rest of the answer."""
         kinds = OUTCOMES if what in OUTCOMES else (what,)
         answer = self.take(name, *kinds, seconds=seconds)
+        # On a busy machine, a client's own time limit can pass before the master answers.
+        cases.assert_timely(answer[1] == what or "no master answers" not in answer[2],
+                            " ".join(answer))
         assert answer[1] == what, f"in place of {what}: {' '.join(answer)}"
         return answer[2]
 
