@@ -9,6 +9,6 @@ fleet_bystander = executable('bystander', 'bystander.c', include_directories: li
   dependencies: [chubby_dep, threads_dep])
 alias_target('fleet-programs', fleet_holder, fleet_group, fleet_bystander)
 if not sanitized
-  test('fleet', python, args: cell_run + files('fleet_test.py'), suite: ['cell', 'gate'],
+  test('fleet', python, args: cell_run + files('fleet_test.py'), suite: ['cell', 'gate', 'alone'],
     timeout: 600, env: cell_env, depends: [chubbyd_exe, chubby_exe, fleet_holder])
 endif
