@@ -72,19 +72,22 @@ void tls_client_free(struct tls_client *t)
 	free(t);
 }
 
-void tls_client_begin(struct tls_client *t, int fd, const char *host)
+bool tls_client_begin(struct tls_client *t, int fd, const char *host)
 {
 	SSL_free(t->connection);
 	t->connection = SSL_new(t->context);
 	CHECK(t->connection != NULL && SSL_set_fd(t->connection, fd) == 1);
 	if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(t->connection), host) != 1) {
-		char *name = mem_strdup(host);
+		char *name;
 
-		CHECK(SSL_set1_host(t->connection, name) == 1);
+		if (X509_VERIFY_PARAM_set1_host(SSL_get0_param(t->connection), host, 0) != 1)
+			return false;
+		name = mem_strdup(host);
 		(void)SSL_set_tlsext_host_name(t->connection, name);
 		free(name);
 	}
 	SSL_set_connect_state(t->connection);
+	return true;
 }
 
 static enum error result_of(struct tls_client *t, int status)

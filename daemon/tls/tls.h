@@ -335,8 +335,9 @@ char *tls_client_new(const struct tls_client_files *files, struct tls_client **r
 void tls_client_free(struct tls_client *t);
 
 /* Starts a connection on a non-blocking socket, and forgets the previous one. The server's
- * certificate must name `host`. The caller closes the socket, and must ignore SIGPIPE. */
-void tls_client_begin(struct tls_client *t, int fd, const char *host);
+ * certificate must name `host`. The caller closes the socket, and must ignore SIGPIPE. Returns
+ * false if OpenSSL rejects `host` as a name, as version 4 does if it ends with a dot. */
+MUST_USE bool tls_client_begin(struct tls_client *t, int fd, const char *host);
 
 /* These functions also advance the handshake. A size of 0 means that the socket is not ready. The
  * error is UNAUTHENTICATED if either side rejects the other, and otherwise UNAVAILABLE. */

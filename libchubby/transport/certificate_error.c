@@ -20,11 +20,28 @@ static void write_time(const ASN1_TIME *at, char text[NAME_BYTES])
 		snprintf(text, NAME_BYTES, "an invalid date");
 }
 
+static bool write_attribute(const X509_NAME *name, int nid, char text[NAME_BYTES])
+{
+	const int index = openssl.X509_NAME_get_index_by_NID(name, nid, -1);
+	const ASN1_STRING *value;
+	int size;
+
+	if (index < 0)
+		return false;
+	value = openssl.X509_NAME_ENTRY_get_data(openssl.X509_NAME_get_entry(name, index));
+	size = openssl.ASN1_STRING_length(value);
+	if (size <= 0)
+		return false;
+	snprintf(text, NAME_BYTES, "%.*s", size,
+		 (const char *)openssl.ASN1_STRING_get0_data(value));
+	return true;
+}
+
 /* Writes the name that people use: the common name, or else the organisation. */
 static void write_name(const X509_NAME *name, char text[NAME_BYTES])
 {
-	if (openssl.X509_NAME_get_text_by_NID(name, NID_commonName, text, NAME_BYTES) <= 0 &&
-	    openssl.X509_NAME_get_text_by_NID(name, NID_organizationName, text, NAME_BYTES) <= 0)
+	if (!write_attribute(name, NID_commonName, text) &&
+	    !write_attribute(name, NID_organizationName, text))
 		snprintf(text, NAME_BYTES, "one without a name");
 	/* Any server can show any certificate, and this text goes to people's terminals. */
 	text[utf8_make_printable(text, strlen(text))] = '\0';

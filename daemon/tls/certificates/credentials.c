@@ -275,19 +275,29 @@ char *credentials_client_notice(const struct credentials *c)
 
 /* ---- authorities that `chubby pki` made ------------------------------------------------------ */
 
+static bool common_name_starts_with(const X509 *certificate, const char *prefix)
+{
+	const X509_NAME *subject = X509_get_subject_name(certificate);
+	const int index = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+	const ASN1_STRING *name;
+
+	if (index < 0)
+		return false;
+	name = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, index));
+	return (size_t)ASN1_STRING_length(name) >= strlen(prefix) &&
+	       memcmp(ASN1_STRING_get0_data(name), prefix, strlen(prefix)) == 0;
+}
+
 /* Whether `chubby pki` made an authority: its name is "clients of CELL (DATE)" or "peers of …", and
  * its URI "spiffe://CELL". `purpose`: "clients of ", "peers of ". */
 static bool is_by_pki(const X509 *authority, const char *purpose, char ret_cell[NAME_TEXT_BYTES])
 {
 	static const char scheme[] = "spiffe://";
 	GENERAL_NAMES *names = names_of(authority);
-	char name[NAME_TEXT_BYTES] = "";
 	struct bytes uri = BYTES_NONE;
 	bool is = name_at(names, GEN_URI, 0, &uri) && uri.size > strlen(scheme) &&
 		  uri.size < NAME_TEXT_BYTES && memcmp(uri.data, scheme, strlen(scheme)) == 0 &&
-		  X509_NAME_get_text_by_NID(X509_get_subject_name(authority), NID_commonName, name,
-					    sizeof(name)) > 0 &&
-		  strncmp(name, purpose, strlen(purpose)) == 0;
+		  common_name_starts_with(authority, purpose);
 
 	if (is)
 		snprintf(ret_cell, NAME_TEXT_BYTES, "%.*s", (int)(uri.size - strlen(scheme)),

@@ -179,8 +179,10 @@ static enum error dial(struct connection *c, const struct address *a)
 			e = dial_place(c, &found->places[i]);
 	}
 	lookup_end(l);
-	if (e == ERROR_OK && c->source->tls != NULL)
-		tls_client_begin(c->source->tls, c->fd, a->host);
+	if (e == ERROR_OK && c->source->tls != NULL &&
+	    !tls_client_begin(c->source->tls, c->fd, a->host))
+		return fail(c, ERROR_UNAUTHENTICATED,
+			    "OpenSSL rejects this host name: use the name in its certificate");
 	return e;
 }
 

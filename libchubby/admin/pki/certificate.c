@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/formats/pem.h"
 
 /* Certificates begin a little in the past, so that machines accept them whose clocks are behind. */
@@ -50,12 +51,16 @@ static bool set_serial(X509 *x)
 
 static bool set_subject(X509 *x, const struct certificate_plan *p)
 {
-	X509_NAME *n = X509_get_subject_name(x);
+	X509_NAME *n = X509_NAME_new();
+	bool good = n != NULL &&
+		    X509_NAME_add_entry_by_txt(n, "O", MBSTRING_ASC, (const unsigned char *)p->cell,
+					       -1, -1, 0) == 1 &&
+		    X509_NAME_add_entry_by_txt(n, "CN", MBSTRING_ASC,
+					       (const unsigned char *)p->name, -1, -1, 0) == 1 &&
+		    X509_set_subject_name(x, n) == 1;
 
-	return X509_NAME_add_entry_by_txt(n, "O", MBSTRING_ASC, (const unsigned char *)p->cell, -1,
-					  -1, 0) == 1 &&
-	       X509_NAME_add_entry_by_txt(n, "CN", MBSTRING_ASC, (const unsigned char *)p->name, -1,
-					  -1, 0) == 1;
+	X509_NAME_free(n);
+	return good;
 }
 
 static bool set_times(X509 *x, int days, const X509 *by)
@@ -154,6 +159,29 @@ bool names_add_host(GENERAL_NAMES *names, const char *host, bool is_address)
 			  : names_add(names, GEN_DNS, ia5(host));
 }
 
+/* Returns false if the value is empty or too long, or contains a null byte. */
+static bool copy_text(const ASN1_STRING *value, char *text, size_t size_bytes)
+{
+	size_t size = (size_t)ASN1_STRING_length(value);
+
+	if (size == 0 || size >= size_bytes ||
+	    memchr(ASN1_STRING_get0_data(value), '\0', size) != NULL)
+		return false;
+	memcpy(text, ASN1_STRING_get0_data(value), size);
+	text[size] = '\0';
+	return true;
+}
+
+bool certificate_common_name(const struct certificate *c, char *text, size_t size_bytes)
+{
+	const X509_NAME *subject = X509_get_subject_name(c->x509);
+	const int index = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+
+	return index >= 0 &&
+	       copy_text(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, index)), text,
+			 size_bytes);
+}
+
 bool certificate_uri(const struct certificate *c, char *text, size_t size_bytes)
 {
 	GENERAL_NAMES *names = X509_get_ext_d2i(c->x509, NID_subject_alt_name, NULL, NULL);
@@ -161,15 +189,9 @@ bool certificate_uri(const struct certificate *c, char *text, size_t size_bytes)
 
 	for (int i = 0; i < sk_GENERAL_NAME_num(names) && !found; i++) {
 		const GENERAL_NAME *n = sk_GENERAL_NAME_value(names, i);
-		const ASN1_STRING *uri = n->type == GEN_URI ? n->d.uniformResourceIdentifier : NULL;
-		size_t size = uri != NULL ? (size_t)ASN1_STRING_length(uri) : 0;
 
-		if (size == 0 || size >= size_bytes ||
-		    memchr(ASN1_STRING_get0_data(uri), '\0', size) != NULL)
-			continue;
-		memcpy(text, ASN1_STRING_get0_data(uri), size);
-		text[size] = '\0';
-		found = true;
+		found = n->type == GEN_URI &&
+			copy_text(n->d.uniformResourceIdentifier, text, size_bytes);
 	}
 	GENERAL_NAMES_free(names);
 	return found;
@@ -262,7 +284,7 @@ bool certificate_signed_by(const struct certificate *c, const struct certificate
 
 bool certificate_expired(const struct certificate *c)
 {
-	return X509_cmp_current_time(X509_get0_notAfter(c->x509)) <= 0;
+	return certificate_until_unix_ms(c) <= clock_wall_unix_ms();
 }
 
 int certificate_days(const struct certificate *c)

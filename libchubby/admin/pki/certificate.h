@@ -50,6 +50,8 @@ struct bytes certificate_bytes(BIO *b);
 /* Whether `by` signed it, or one of the certificates behind `by`. */
 bool certificate_signed_by(const struct certificate *c, const struct certificate *by);
 bool certificate_expired(const struct certificate *c);
+/* Copies the subject's common name; false if there is none, or it is too long. */
+bool certificate_common_name(const struct certificate *c, char *text, size_t size_bytes);
 /* Copies the first URI name; false if there is none, or it is too long. */
 bool certificate_uri(const struct certificate *c, char *text, size_t size_bytes);
 int64_t certificate_until_unix_ms(const struct certificate *c);

@@ -206,8 +206,9 @@ static enum error identity_add(struct atomic_directory *w, const char *inner,
 			       const struct stat *like, struct pki_made *ret_made,
 			       char **ret_trouble)
 {
-	static const mode_t modes[] = {
-		[KEY_FILE] = 0600, [CERTIFICATE_FILE] = 0644, [TRUST_FILE] = 0644};
+	static const mode_t modes[] = {[KEY_FILE] = 0600,
+				       [CERTIFICATE_FILE] = 0644,
+				       [TRUST_FILE] = 0644};
 	struct bytes data[IDENTITY_FILES];
 	struct certificate c;
 	BIO *key, *own;
@@ -385,8 +386,7 @@ static enum error renew_as(const char *out, const struct authority *a,
 
 	snprintf(ret_made->cell, sizeof(ret_made->cell), "%s", a->cell);
 	if (names == NULL || !certificate_uri(old, ret_made->uri, sizeof(ret_made->uri)) ||
-	    X509_NAME_get_text_by_NID(X509_get_subject_name(old->x509), NID_commonName, name,
-				      sizeof(name)) <= 0) {
+	    !certificate_common_name(old, name, sizeof(name))) {
 		GENERAL_NAMES_free(names);
 		return refuse(mem_format("%s/tls.crt was not made by `chubby pki issue`", out),
 			      ret_trouble);

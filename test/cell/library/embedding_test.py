@@ -126,6 +126,13 @@ def openssl():
 
 
 @case
+def exit_handler():
+    """an exit handler that was registered before the first connection can still use TLS"""
+    with cells.Cell(replicas=1, tls=True) as c:
+        guest(c, "handler")
+
+
+@case
 def policy():
     """where OpenSSL may not do what TLS needs, client and daemon say so"""
     with cells.Cell(replicas=1, tls=True) as c:

@@ -96,6 +96,7 @@ int main(int argc, char **argv)
 		{"cancels", guest_cancels}, {"twice", guest_twice},
 		{"starts", guest_starts},   {"realtime", guest_realtime},
 		{"removes", guest_removes}, {"openssl", guest_openssl},
+		{"handler", guest_handler},
 	};
 
 	for (size_t i = 0; argc > 1 && i < sizeof(modes) / sizeof(modes[0]); i++) {

@@ -28,5 +28,6 @@ int guest_removes(const char *how);
 int guest_starts(const char *how);
 int guest_realtime(const char *how);
 int guest_openssl(const char *how);
+int guest_handler(const char *how);
 
 #endif

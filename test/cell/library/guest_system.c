@@ -91,6 +91,26 @@ static void *reads(void *handle)
 	return NULL;
 }
 
+static struct chubby_handle *read_at_exit;
+
+static void reads_at_exit(void)
+{
+	struct chubby_error e;
+	struct chubby_stat s;
+
+	if (chubby_stat(read_at_exit, &s, &e) != CHUBBY_OK)
+		_Exit(complain("stat", &e));
+}
+
+/* The handler is older than any of the library's, so it runs after them. */
+int guest_handler(const char *how)
+{
+	if (atexit(reads_at_exit) != 0)
+		return 1;
+	read_at_exit = opened(connected(NULL, NULL), "/ls/local/guest");
+	return 0;
+}
+
 int guest_openssl(const char *how)
 {
 	void *library = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_GLOBAL);

@@ -16,16 +16,18 @@ struct pki pki_make(const struct pki *by, struct pki_wish wish)
 	struct pki p = {wish.rsa_bits != 0 ? EVP_RSA_gen(wish.rsa_bits) : EVP_EC_gen("P-256"),
 			X509_new()};
 	int64_t now_s = clock_wall_unix_ms() / 1000;
-	X509_NAME *name = X509_get_subject_name(p.certificate);
+	X509_NAME *name = X509_NAME_new();
 
 	CHECK(p.key != NULL && p.certificate != NULL);
 	CHECK(X509_set_version(p.certificate, 2) == 1);
 	CHECK(ASN1_INTEGER_set(X509_get_serialNumber(p.certificate), ++serial) == 1);
 	CHECK(X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8,
 					 (const unsigned char *)wish.common_name, -1, -1, 0) == 1);
+	CHECK(X509_set_subject_name(p.certificate, name) == 1);
 	CHECK(X509_set_issuer_name(p.certificate,
 				   by != NULL ? X509_get_subject_name(by->certificate) : name) ==
 	      1);
+	X509_NAME_free(name);
 	CHECK(ASN1_TIME_set(X509_getm_notBefore(p.certificate),
 			    wish.from_unix_s != 0 ? wish.from_unix_s : now_s - PKI_DAY_S) != NULL);
 	CHECK(ASN1_TIME_set(X509_getm_notAfter(p.certificate),

@@ -20,12 +20,14 @@ struct certificate certificate_new(const char *common_name, const char *names,
 	static long serial;
 	struct certificate c = {X509_new(), EVP_EC_gen("P-256")};
 	X509 *issuer = by != NULL ? by->x509 : c.x509;
-	X509_NAME *subject = X509_get_subject_name(c.x509);
+	X509_NAME *subject = X509_NAME_new();
 
 	CHECK(X509_set_version(c.x509, 2) == 1 &&
 	      ASN1_INTEGER_set(X509_get_serialNumber(c.x509), ++serial) == 1);
 	CHECK(X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC,
 					 (const unsigned char *)common_name, -1, -1, 0) == 1);
+	CHECK(X509_set_subject_name(c.x509, subject) == 1);
+	X509_NAME_free(subject);
 	CHECK(X509_gmtime_adj(X509_getm_notBefore(c.x509), from_s) != NULL &&
 	      X509_gmtime_adj(X509_getm_notAfter(c.x509), to_s) != NULL);
 	CHECK(X509_set_issuer_name(c.x509, X509_get_subject_name(issuer)) == 1 &&
