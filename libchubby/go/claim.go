@@ -94,7 +94,7 @@ func (c *Client) Claim(ctx context.Context, path string, ttl time.Duration,
 // TryClaim is like [Client.Claim], but returns [ErrBusy] if the lock is taken.
 func (c *Client) TryClaim(ctx context.Context, path string, ttl time.Duration,
 	opts ...Option) (*Claim, error) {
-	return c.claim(ctx, &claimWait{path: path, ttl: ttl, options: options{try: true}}, opts)
+	return c.claim(ctx, &claimWait{path: path, ttl: ttl, try: true}, opts)
 }
 
 // TryClaimFor is like [Client.TryClaim], but waits for a limited time, as [Client.TryLockFor] does.

@@ -81,7 +81,7 @@ func TestRoutes(t *testing.T) {
 			}
 			t.Setenv("XDG_CONFIG_HOME", directory)
 			t.Setenv("CHUBBY_CELLS", filepath.Join(directory, "cells"))
-			for _, setting := range strings.Fields("SERVERS= CELL= TLS= " + c.env) {
+			for setting := range strings.FieldsSeq("SERVERS= CELL= TLS= " + c.env) {
 				name, value, _ := strings.Cut(setting, "=")
 				t.Setenv("CHUBBY_"+name, value)
 			}

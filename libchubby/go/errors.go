@@ -114,8 +114,7 @@ func refusal(told *pb.Error) error {
 
 // toldIn returns the refusal in err, or nil.
 func toldIn(err error) *pb.Error {
-	var f *failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*failure](err); ok {
 		return f.told
 	}
 	return nil

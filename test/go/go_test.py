@@ -2,7 +2,6 @@
 import contextlib
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -20,7 +19,6 @@ import fences  # noqa: E402
 STATICCHECK = "honnef.co/go/tools/cmd/staticcheck@v0.8.2"
 CROWD = "TestCrowdFailsOverWithoutHandshakes"
 ONLY = cases.option("only", "")  # a pattern that selects among the module's tests
-NEWEST_GRPC = "google.golang.org/grpc@v1.86.0"
 
 
 def manual(language):
@@ -263,19 +261,6 @@ def staticcheck():
     """staticcheck finds nothing"""
     go.run("go", "install", STATICCHECK, GOFLAGS="", GOBIN=go.OUTPUT)
     go.run(f"{go.OUTPUT}/staticcheck", "./...")
-
-
-@long_case
-def newest_grpc():
-    """the module's tests and the conformance suite pass with the newest gRPC too"""
-    with tempfile.TemporaryDirectory() as top:
-        module = shutil.copytree(go.MODULE, f"{top}/libchubby/go")
-        go.run("go", "get", NEWEST_GRPC, cwd=module)
-        go.run("go", "mod", "tidy", cwd=module)
-        go.run("go", "test", "-count=1", "-vet=off", "-parallel=4", ".", cwd=module)
-        for tls in "01":
-            go.run("test/cell/run", "test/conformance/conformance_test.py", "--client", "go",
-                   "--source", top, "--tls", tls, cwd=cells.TOP, CHUBBY_TEST_LONG="")
 
 
 @long_case

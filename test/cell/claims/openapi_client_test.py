@@ -31,7 +31,7 @@ def client_build(room):
     run("java", *java.FLAGS, "-jar", f"{GENERATOR}-{VERSION}.jar", "generate", "-g", "go",
         "-i", os.path.join(TOP, "proto/chubby/v1/openapi.json"), "-o", "claims",
         "--additional-properties", "packageName=claims,withGoMod=false", cwd=room)
-    Path(room, "go.mod").write_text("module generated\n\ngo 1.18\n", encoding="ascii")
+    Path(room, "go.mod").write_text("module generated\n\ngo 1.27.0\n", encoding="ascii")
     shutil.copy(Path(__file__).with_name("openapi_user.go"), room)
     go.run("go", "build", "-o", "user", ".", cwd=room)
     return os.path.join(room, "user")
