@@ -9,9 +9,11 @@ from lib import cases
 from lib import cell as cells
 from lib.cases import case
 
-CMAKE = """cmake_minimum_required(VERSION 3.16)
+CMAKE = """cmake_minimum_required(VERSION 4.4)
 project(user C CXX)
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_CXX_STANDARD 26)
+add_compile_options(-Wall -Wextra -Wpedantic -Werror)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(CHUBBY REQUIRED IMPORTED_TARGET libchubby)
 link_libraries(PkgConfig::CHUBBY)
@@ -27,7 +29,7 @@ cmake -B out && cmake --build out
 
 @case
 def installed():
-    """with pkg-config as C99 and as C++17 without exceptions, and with CMake as C++20"""
+    """with pkg-config as C99 and as C++17 without exceptions, and with CMake as C23 and C++26"""
     cases.needs("cmake")
     with tempfile.TemporaryDirectory() as room, cells.Cell(replicas=1) as c:
         subprocess.run(["meson", "install", "--quiet", "--no-rebuild", "-C", cells.BUILD,
