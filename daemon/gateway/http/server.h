@@ -6,7 +6,7 @@
 #include "gateway/http/secrets.h"
 #include "session/session.h"
 
-/* The build generates this from openapi.json. */
+/* The contents of openapi.json. */
 extern const struct bytes http_openapi;
 
 struct http_server;

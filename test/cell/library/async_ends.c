@@ -5,7 +5,6 @@
 #include "async.h"
 #include "waiter.h"
 
-#include <glob.h>
 #include <malloc.h>
 #include <poll.h>
 #include <semaphore.h>
@@ -137,41 +136,6 @@ static void child(struct chubby *cell, struct chubby_handle *h, struct chubby_ca
 	_exit(0);
 }
 
-#ifdef __SANITIZE_ADDRESS__
-static int threads_awake(void)
-{
-	glob_t files;
-	int awake = 0;
-
-	WANT(glob("/proc/self/task/*/stat", 0, NULL, &files) == 0);
-	for (size_t i = 0; i < files.gl_pathc; i++) {
-		FILE *f = fopen(files.gl_pathv[i], "r");
-		char state = 0;
-
-		WANT(f != NULL && fscanf(f, "%*d (%*[^)]) %c", &state) == 1 && fclose(f) == 0);
-		awake += state != 'S';
-	}
-	globfree(&files);
-	return awake;
-}
-#endif
-
-/* The address sanitizer of GCC 12 does not release its allocator's locks in a child. If
- * another thread allocates during fork(), the child can hang in malloc(). With that sanitizer,
- * this therefore waits until the library's thread has handled the master's replies and sleeps. */
-static void prepare_fork(struct chubby *cell)
-{
-#ifdef __SANITIZE_ADDRESS__
-	(void)async_open(cell, "/ls/local/fork");
-	for (int attempt = 0; threads_awake() > 1; attempt++) {
-		WANT(attempt < 20000);
-		(void)poll(NULL, 0, 1);
-	}
-#else
-	(void)cell;
-#endif
-}
-
 void run_fork(const char *servers)
 {
 	struct chubby_acquire_options o = {.lock_delay_ms = 0};
@@ -186,7 +150,6 @@ void run_fork(const char *servers)
 	(void)servers;
 	WANT_CODE(chubby_acquire(holder, &o, &e), CHUBBY_OK, &e);
 	WANT_CODE(chubby_acquire_start(h, &o, NULL, NULL, &call, &e), CHUBBY_OK, &e);
-	prepare_fork(cell);
 	pid = fork();
 	if (pid == 0)
 		child(cell, h, call);

@@ -16,7 +16,7 @@ LOGS = HERE / "logs"
 RESULT = struct.Struct("<BBHH")
 SOURCES = ["daemon", "libchubby/base", "libchubby/wire", "proto"]
 CC = (["ccache"] if shutil.which("ccache") else []) + (
-    "cc -O0 -w -std=c17 -D_GNU_SOURCE -DPB_ENABLE_MALLOC=1 -Ilibchubby -Idaemon -Igenerated "
+    "cc -O0 -w -std=c2x -D_GNU_SOURCE -DPB_ENABLE_MALLOC=1 -Ilibchubby -Idaemon -Igenerated "
     "-Itest/unit -Itest/unit/cell -I/usr/include/nanopb -ffunction-sections -fdata-sections"
 ).split()
 
