@@ -21,7 +21,7 @@ PACKAGES_IMAGE=("${PACKAGES_BUNDLE[@]}")
 command -v busybox >/dev/null || PACKAGES_IMAGE+=(busybox)
 # What `test/run --quick` needs besides.
 # shellcheck disable=SC2034
-PACKAGES_QUICK=(libcmocka-dev sqlite3 clang-format clang-format-22 mandoc)
+PACKAGES_QUICK=(libcmocka-dev sqlite3 clang-format-22 mandoc)
 # What `test/run` needs besides.
 PACKAGES_BASIC=(
 	"${PACKAGES_QUICK[@]}" protobuf-compiler-grpc abigail-tools jq openssl git curl libuv1-dev
@@ -34,7 +34,7 @@ PACKAGES_SITE=(
 # What `test/run --all` needs besides.
 # shellcheck disable=SC2034
 PACKAGES_TEST=(
-	"${PACKAGES_BASIC[@]}" clang-22 clang-tidy clang-tidy-22 libclang-rt-22-dev shellcheck pyflakes3
+	"${PACKAGES_BASIC[@]}" clang-22 clang-tidy-22 libclang-rt-22-dev shellcheck
 	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
 	debootstrap lua5.1 php-cli php-curl valgrind musl-tools gdb umoci skopeo
 	"${PACKAGES_IMAGE[@]}" faketime "${PACKAGES_SITE[@]}" spin
