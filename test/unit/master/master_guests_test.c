@@ -47,6 +47,7 @@ static void take_events(struct scene *s, const struct reply *r)
 	for (uint32_t i = 0; i < r->watch.event_count; i++) {
 		assert_true(r->watch.events[i].kind <= WIRE_EVENT_LOST);
 		assert_int_equal(r->watch.events[i].merged, 0);
+		/* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): asserted above */
 		s->events[r->watch.events[i].kind]++;
 	}
 	s->event_count += r->watch.event_count;
