@@ -209,7 +209,7 @@ dependencies_reset_build() # BUILD
 	[ -e "$1/build.ninja" ] || return 0
 	if [ "$(build_uses_environment "$1" && echo yes)" != "$uses_environment" ] ||
 		! grep -qF " command = ${CC-} \$ARGS -MD" "$1/build.ninja"; then
-		printf 'The compiler or the libraries have changed, so %s is configured anew.\n' "$1"
+		printf 'Configuring %s anew, for another compiler or other libraries.\n' "$1"
 		rm -rf "$1/build.ninja" "$1/meson-private"
 	fi
 }

@@ -42,7 +42,9 @@ def public_methods():
             types = re.findall(r"(\w+(?:\[\]|\.\.\.)?)(?:,|$)", types)
             variables = sorted((int(slot), variable) for slot, variable in
                                re.findall(r"(?m)^ +0 +\d+ +(\d+) +(?!this )(\w+) ", code))
-            assert len(variables) >= len(types), f"{name} was compiled without -g"
+            if len(variables) < len(types):  # A bridge method names only `this`.
+                assert " this " in code, f"{name} was compiled without -g"
+                continue
             yield (name.rpartition(".")[2], method, types,
                    [variable for _, variable in variables[:len(types)]])
 

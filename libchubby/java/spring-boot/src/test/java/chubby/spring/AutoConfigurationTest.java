@@ -115,7 +115,8 @@ class AutoConfigurationTest {
              var context = start(Full.class, "chubby.servers=127.0.0.1:" + silent.getLocalPort(),
                      "chubby.health.timeout=50ms", "chubby.call-timeout=50ms")) {
             assertEquals(Status.DOWN, health(context).getStatus());
-            assertTrue(health(context).getDetails().get("error").toString().startsWith("UNAVAILABLE"));
+            assertTrue(health(context).getDetails().get("error").toString()
+                    .startsWith("UNAVAILABLE"));
             assertThrows(CannotAcquireLockException.class,
                     context.getBean(LockRegistry.class).obtain("a")::tryLock);
         }
