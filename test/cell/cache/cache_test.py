@@ -16,7 +16,7 @@ import sys
 import threading
 import time
 
-from lib import cache_storm, cases, replica
+from lib import cache_storm, cases, processes, replica
 from lib import cell as cells
 from lib.cases import case
 
@@ -376,14 +376,13 @@ def handover():
         master, times = c.wait_master(), []
         dead.kill()
         c.hold_restarts()
-        process = os.pidfd_open(c.pid(master))
-        signal.pidfd_send_signal(process, signal.SIGTERM)
+        process = c.pid(master)
+        os.kill(process, signal.SIGTERM)
 
         def write_until_it_has_ended():
             times.append(writer("put", B, len(times)).seconds)
-            return select.select([process], [], [], 0)[0]
+            return processes.has_ended(process)
         cells.wait_for("the master to end", write_until_it_has_ended, interval=0)
-        os.close(process)
         times.append(writer("put", B, "new").seconds)
         tell(f"{len(times)} writes, the longest took {max(times):.3f} s")
         assert changes_waited(c) == 0
