@@ -145,7 +145,7 @@ MEANINGS = {
     "LockOptions.refusingDeadlock": "deadlock", "ClaimOptions.shared": "shared",
     "ClaimOptions.withOwner": "owner", "ClaimOptions.withId": "id",
     "ClaimOptions.ephemeral": "ephemeral", "timeout": "wait", "time": "wait", "unit": "wait",
-    "wait": "wait", "ttl": "ttl", "id": "id", "address": "address", "slots": "slots",
+    "ttl": "ttl", "id": "id", "address": "address", "slots": "slots",
     "count": "shards", "workerName": "name", "workerAddress": "owner", "delay": "delay",
     "generation": "generation", "token": "claim-token", "Op.ifToken": "token",
     "Op.ifExists": "exists", "Op.ifAbsent": "absent", "Op.ifGeneration": "unchanged",
