@@ -124,7 +124,7 @@ def of_message(message, field):
 def of_fields(message):
     """Mutants of every field of a good message."""
     for field in message.DESCRIPTOR.fields:
-        if field.label == F.LABEL_REPEATED:
+        if field.is_repeated:
             yield from of_repeated(message, field)
         elif field.type == F.TYPE_MESSAGE:
             yield from of_message(message, field)
@@ -138,7 +138,7 @@ def of_fields(message):
             assert field.type in VARINTS, field.full_name
             yield from of_numbers(message, field)
         wire = LENGTH if field.type in VARINTS else VARINT
-        if not (field.label == F.LABEL_REPEATED and wire == LENGTH):
+        if not (field.is_repeated and wire == LENGTH):
             wrong = counted(field.number, b"x") if wire == LENGTH else \
                 tag(field.number, wire) + b"\x01"
             yield f"{field.name} of another type", without(message, field) + wrong, "refused"
