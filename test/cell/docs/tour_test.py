@@ -7,6 +7,7 @@ import re
 import shlex
 import socket
 import subprocess
+import sys
 import tempfile
 import threading
 from pathlib import Path
@@ -77,6 +78,8 @@ def follow(page, at_least, cwd=TOP, adapt=lambda command: command):
         for command, shown in [*commands, ("echo end", ["end"])]:
             if command.startswith("python3") and cells.has_sanitizers():
                 continue  # Python cannot load such a library.
+            if command.startswith("python3") and sys.version_info < (3, 15):
+                continue  # test/run says that it skips the Python client.
             if "chubby status" in command:
                 c.settle()
             typed = command.replace(STATE, shlex.quote(c.data))

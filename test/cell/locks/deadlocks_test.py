@@ -4,6 +4,7 @@ from __future__ import annotations
 import ctypes
 import signal
 import subprocess
+import sys
 from xml.etree import ElementTree
 
 from lib import cell as cells
@@ -48,6 +49,8 @@ def drawn(c: cells.Cell) -> ElementTree.Element:
 def planned() -> None:
     """circles of two and of five are refused where asked, and else shown at once"""
     cells.needs_plain_build("Python cannot load")
+    if sys.version_info < (3, 15):
+        raise cases.Missing("the Python client needs Python 3.15")
     with one_replica() as (c, connection), commands(c) as start:
         for size in (2, 5):
             paths = [f"/ls/local/{size}-{i}" for i in range(size)]

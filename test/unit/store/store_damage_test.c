@@ -610,8 +610,12 @@ static struct {
 	int times; /* so often it fails */
 } bad_sector;
 
-/* In place of the C library's, for the store and for SQLite. */
-__attribute__((visibility("default"))) ssize_t pread(int fd, void *data, size_t size, off_t offset)
+/* In place of the C library's, for the store and for SQLite. Under its usual name, which the
+ * headers have defined inline, clang would not export it. */
+__attribute__((visibility("default"))) ssize_t failing_pread(int fd, void *data, size_t size,
+							     off_t offset) __asm__("pread64");
+
+ssize_t failing_pread(int fd, void *data, size_t size, off_t offset)
 {
 	struct stat st;
 
