@@ -99,7 +99,8 @@ def linked_host():
     for library in CRYPTO, SSL, HTTP2:
         run("patchelf", "--add-needed", library, "--output", python, sys.executable)
         python.chmod(0o755)
-        check(python=python, PYTHONHOME=sys.base_prefix)
+        # The copy no longer finds the libraries that were installed with this Python.
+        check(python=python, PYTHONHOME=sys.base_prefix, LD_LIBRARY_PATH=f"{sys.base_prefix}/lib")
 
 
 @case
