@@ -465,7 +465,7 @@ static int simple(const struct cli *c, struct chubby_operator *o, enum wire_memb
 		  const char *what)
 {
 	struct request r = {.kind = MESSAGE_CHANGE_MEMBER};
-	struct replica_id replica;
+	struct replica_id replica = {0};
 	int status = parse_replica(c->arguments[1], &r.change_member.replica);
 
 	r.change_member.change = which;
@@ -490,7 +490,7 @@ static int removal(const struct cli *c, struct chubby_operator *o)
 	struct request r = {.kind = MESSAGE_CHANGE_MEMBER,
 			    .change_member.change = WIRE_MEMBER_REMOVE};
 	struct reply members = {0};
-	struct replica_id replica;
+	struct replica_id replica = {0};
 	struct arena arena;
 	int status = parse_replica(c->arguments[1], &r.change_member.replica);
 

@@ -408,7 +408,7 @@ void zk_limit_of_frame(const struct zookeeper_client *c, struct bytes beginning)
 
 /* ---- words.c ---- */
 /* Returns whether the four bytes are a word. The client then ends after the answer. */
-bool zk_word_answer(struct zookeeper_client *c, const uint8_t word[4]);
+bool zk_word_answer(struct zookeeper_client *c, const uint8_t letters[4]);
 void zk_dump_run(struct zookeeper *z);
 void zk_dump_answered(struct zookeeper *z, const struct reply *r);
 
