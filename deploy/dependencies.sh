@@ -203,13 +203,18 @@ dependencies_ensure() # BUILD LEVEL MAY_INSTALL
 }
 
 # Meson cannot move a configured build to other libraries or another compiler, so this makes it
-# configure again.
+# configure again. If only the compiler has changed, KEPT_OPTIONS gets the options of the build,
+# such as its prefix, for the next `meson setup`.
 dependencies_reset_build() # BUILD
 {
+	KEPT_OPTIONS=()
 	[ -e "$1/build.ninja" ] || return 0
-	if [ "$(build_uses_environment "$1" && echo yes)" != "$uses_environment" ] ||
-		! grep -qF " command = ${CC-} \$ARGS -MD" "$1/build.ninja"; then
-		printf 'Configuring %s anew, for another compiler or other libraries.\n' "$1"
-		rm -rf "$1/build.ninja" "$1/meson-private"
+	if [ "$(build_uses_environment "$1" && echo yes)" = "$uses_environment" ]; then
+		! grep -qF " command = ${CC-} \$ARGS -MD" "$1/build.ninja" || return 0
+		# shellcheck disable=SC2034 # the caller reads it
+		mapfile -t KEPT_OPTIONS < <(sed -n '/^c_std /d; 1,/^$/s/^\([^ ]*\) = /-D\1=/p' \
+			"$1/meson-private/cmd_line.txt")
 	fi
+	printf 'Configuring %s anew, for another compiler or other libraries.\n' "$1"
+	rm -rf "$1/build.ninja" "$1/meson-private"
 }

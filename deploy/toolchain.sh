@@ -8,6 +8,18 @@ C23_PROBE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/c23.c
 # Each C compiler that is tried, with its C++ compiler.
 COMPILERS=(cc:c++ gcc:g++ gcc-16:g++-16 clang-22:clang++-22 clang:clang++)
 
+# Prints the full path of a program, or else the word. It passes over links to ccache, as in
+# /usr/lib/ccache, because those search PATH again whenever they run.
+program_resolved() # WORD
+{
+	local path
+
+	while IFS= read -r path; do
+		[[ $1 == *ccache || $(readlink -f "$path") != */ccache ]] && break
+	done < <(hash -r; type -aP -- "$1")
+	printf '%s' "${path:-$1}"
+}
+
 # Prints a command with the full path of each program in it, as in "ccache gcc -m32".
 command_resolved() # COMMAND
 {
@@ -15,7 +27,7 @@ command_resolved() # COMMAND
 
 	read -r -a words <<<"$1"
 	for word in "${words[@]}"; do
-		resolved+=("$(type -P -- "$word" || printf '%s' "$word")")
+		resolved+=("$(program_resolved "$word")")
 	done
 	printf '%s\n' "${resolved[*]}"
 }

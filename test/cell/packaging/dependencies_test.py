@@ -88,6 +88,32 @@ def own_compiler():
 
 
 @case
+def links_to_ccache():
+    """a link to ccache is not kept, because it would run Debian's compiler afterwards"""
+    with tempfile.TemporaryDirectory() as room:
+        for name in "ccache", "cc":
+            pathlib.Path(room, name).touch(0o755)
+        os.mkdir(f"{room}/links")
+        os.symlink("../ccache", f"{room}/links/cc")
+        chosen = subprocess.check_output(
+            ["bash", "-c", '. "$0"; use_debian; echo "$CC"', f"{TOP}/deploy/toolchain.sh"],
+            env={"PATH": f"{room}/links:{room}:/usr/bin:/bin"}, text=True)
+        assert chosen.split() == [f"{room}/ccache", f"{room}/cc"], chosen
+
+
+@case
+def changed_compiler():
+    """a build that is configured again for another compiler keeps the user's options"""
+    cases.needs("meson")
+    with tempfile.TemporaryDirectory() as room:
+        pathlib.Path(room, "meson.build").write_text("project('p')\n")
+        subprocess.run(["bash", "-ec", """. "$0"; meson setup build --prefix '/opt/my own'
+CC=other dependencies_reset_build build; [ ! -e build/build.ninja ]
+meson setup build "${KEPT_OPTIONS[@]}"; meson configure build | grep -F '/opt/my own'""",
+                        f"{TOP}/deploy/dependencies.sh"], cwd=room, capture_output=True, check=True)
+
+
+@case
 def old_compiler():
     """without a current compiler, one is installed, or the message names those that serve"""
     assert " clang-22" in choose(OLD_COMPILERS, terminal=True)[1]
