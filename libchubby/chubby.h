@@ -201,6 +201,8 @@ CHUBBY_API struct chubby_config *chubby_config_new(void);
  *   cache-bytes  the limit of the cache, such as "65536" or "16MiB"; "0": no cache. The default
  *             is $CHUBBY_CACHE_BYTES, or 16MiB
  *   deadlocks "refuse": all acquires have CHUBBY_REFUSE_DEADLOCK. The default is "wait"
+ *   environment  lines of the form NAME=value, which choose the cell and the certificates instead
+ *             of the variables of this process
  *
  * Times are "5s", "250ms", "2m", "1h"; a bare number is seconds. Blanks around the name and the
  * value do not count, nor does the letter case of the name. NULL and "" set the default, which is

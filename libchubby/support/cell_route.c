@@ -99,6 +99,17 @@ static struct cell_route route_of(const struct cell_table *t, const char *name,
 enum chubby_code cell_route_find(const char *name, struct default_cell usual,
 				 struct cell_route *ret_route, struct chubby_error *ret_error)
 {
+	struct cell_files files = cell_files_of_environment();
+	const enum chubby_code code = cell_route_find_in(&files, name, usual, ret_route, ret_error);
+
+	cell_files_release(&files);
+	return code;
+}
+
+enum chubby_code cell_route_find_in(const struct cell_files *files, const char *name,
+				    struct default_cell usual, struct cell_route *ret_route,
+				    struct chubby_error *ret_error)
+{
 	const struct cell_entry *e;
 	enum chubby_code code;
 	struct cell_table t;
@@ -109,12 +120,14 @@ enum chubby_code cell_route_find(const char *name, struct default_cell usual,
 		*ret_route = (struct cell_route){0};
 		return CHUBBY_OK;
 	}
-	code = cell_table_read(&t, ret_error);
+	code = cell_table_read_files(files, &t, ret_error);
 	if (code != CHUBBY_OK)
 		return code;
 	e = cell_table_find(&t, name);
 	if (has_route(&t, name))
-		*ret_route = route_of(&t, name, cell_files_of_environment());
+		*ret_route = route_of(&t, name,
+				      (struct cell_files){copy_of(files->named),
+							  copy_of(files->own)});
 	else if (e != NULL)
 		code = error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 				    "the table of cells has no servers for [%s]: add them, or a "

@@ -29,6 +29,11 @@ struct default_cell default_cell_of_environment(void);
 MUST_USE enum chubby_code cell_route_find(const char *name, struct default_cell usual,
 					  struct cell_route *ret_route,
 					  struct chubby_error *ret_error);
+/* Does the same with these files instead of those that the environment selects. */
+MUST_USE enum chubby_code cell_route_find_in(const struct cell_files *files, const char *name,
+					     struct default_cell usual,
+					     struct cell_route *ret_route,
+					     struct chubby_error *ret_error);
 /* Updates a listed route. It stays unchanged if the table is invalid or no longer has the cell. */
 void cell_route_reread(struct cell_route *r);
 struct cell_route cell_route_copy(const struct cell_route *r);

@@ -222,6 +222,14 @@ struct cell_files cell_files_of_environment(void)
 	return (struct cell_files){.own = ini_user_file(FILE_NAME)};
 }
 
+struct cell_files cell_files_of(const char *named, const char *directory)
+{
+	if (named != NULL)
+		return (struct cell_files){.named = mem_strdup(named)};
+	return (struct cell_files){.own = directory != NULL ? mem_format("%s/" FILE_NAME, directory)
+							    : NULL};
+}
+
 void cell_files_release(struct cell_files *files)
 {
 	free(files->named);
@@ -257,10 +265,18 @@ bool cell_table_reread(const struct cell_files *files, struct cell_table *ret_ta
 enum chubby_code cell_table_read(struct cell_table *ret_table, struct chubby_error *ret_error)
 {
 	struct cell_files files = cell_files_of_environment();
-	struct cell_table t = {0};
-	char *trouble = files_add(&t, &files);
+	const enum chubby_code code = cell_table_read_files(&files, ret_table, ret_error);
 
 	cell_files_release(&files);
+	return code;
+}
+
+enum chubby_code cell_table_read_files(const struct cell_files *files, struct cell_table *ret_table,
+				       struct chubby_error *ret_error)
+{
+	struct cell_table t = {0};
+	char *trouble = files_add(&t, files);
+
 	if (trouble == NULL) {
 		*ret_table = t;
 		return CHUBBY_OK;

@@ -46,7 +46,12 @@ struct cell_table {
  * the line and the cause. */
 MUST_USE enum chubby_code cell_table_read(struct cell_table *ret_table,
 					  struct chubby_error *ret_error);
+MUST_USE enum chubby_code cell_table_read_files(const struct cell_files *files,
+						struct cell_table *ret_table,
+						struct chubby_error *ret_error);
 struct cell_files cell_files_of_environment(void);
+/* Selects the files as if $CHUBBY_CELLS and $XDG_CONFIG_HOME had these values, or were NULL. */
+struct cell_files cell_files_of(const char *named, const char *directory);
 void cell_files_release(struct cell_files *files);
 /* Reads the table again. False: it is invalid, or is a pipe or a device, which could block. */
 bool cell_table_reread(const struct cell_files *files, struct cell_table *ret_table);

@@ -184,6 +184,7 @@ static enum chubby_code setting_set(struct chubby_config *c, const char *name, c
 		{"command", .text = &c->command},
 		{"cache-bytes", .text = &c->cache_bytes, .check = cache_bytes_check},
 		{"deadlocks", .text = &c->deadlocks, .check = deadlocks_check},
+		{"environment", .text = &c->environment},
 	};
 
 	for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
@@ -195,7 +196,8 @@ static enum chubby_code setting_set(struct chubby_config *c, const char *name, c
 	}
 	return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 			    "there is no setting \"%.60s\"; known are servers, cell, tls, timeout, "
-			    "connect, call, lease, grace, command, deadlocks and cache-bytes",
+			    "connect, call, lease, grace, command, deadlocks, cache-bytes and "
+			    "environment",
 			    name);
 }
 
@@ -226,8 +228,8 @@ enum chubby_code chubby_config_set(struct chubby_config *c, const char *name, co
 struct chubby_config *config_copy(const struct chubby_config *config)
 {
 	struct chubby_config *c = chubby_config_new();
-	const char **texts[] = {&c->servers, &c->cell,        &c->tls,
-				&c->command, &c->cache_bytes, &c->deadlocks};
+	const char **texts[] = {&c->servers,     &c->cell,      &c->tls,        &c->command,
+				&c->cache_bytes, &c->deadlocks, &c->environment};
 
 	if (config != NULL)
 		*c = *config;
@@ -246,5 +248,6 @@ void chubby_config_free(struct chubby_config *c)
 	text_replace(&c->command, NULL);
 	text_replace(&c->cache_bytes, NULL);
 	text_replace(&c->deadlocks, NULL);
+	text_replace(&c->environment, NULL);
 	free(c);
 }

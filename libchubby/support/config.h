@@ -15,7 +15,8 @@ struct chubby_config {
 	const char *tls; /* a directory */
 	const char *command;
 	const char *cache_bytes;
-	const char *deadlocks; /* "wait" or "refuse" */
+	const char *deadlocks;   /* "wait" or "refuse" */
+	const char *environment; /* lines of the form NAME=value */
 	int64_t lease_ms;
 	int64_t grace_ms;
 	int64_t connect_ms;

@@ -1,10 +1,13 @@
 #include "support/destination.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/formats/ini.h"
+#include "support/server_list.h"
 #include "support/tls_choice.h"
 
 static bool is_given(const char *text)
@@ -39,21 +42,56 @@ static void file_add(struct destination *d, const char *path, struct settings_fi
 		d->usual = (struct default_cell){true, f->cell};
 }
 
+/* Takes the variables from the configuration, or else from the process. Returns the path of the
+ * user's chubby.conf, which the caller frees, or NULL. */
+static char *variables_read(struct destination *d)
+{
+	const char *directory = nullptr, *table = nullptr;
+	char *rest, *value;
+
+	if (d->config->environment == nullptr) {
+		d->usual = default_cell_of_environment();
+		d->table = cell_files_of_environment();
+		return ini_user_file(SETTINGS_USER_FILE);
+	}
+	rest = d->variables = mem_strdup(d->config->environment);
+	while ((value = strsep(&rest, "\n")) != nullptr) {
+		const char *name = strsep(&value, "=");
+
+		if (!is_given(value))
+			continue;
+		if (strcmp(name, "CHUBBY_SERVERS") == 0)
+			d->servers_variable = value;
+		else if (strcmp(name, "CHUBBY_CELL") == 0)
+			d->usual.name = value;
+		else if (strcmp(name, "CHUBBY_TLS") == 0)
+			d->tls_variable = value;
+		else if (strcmp(name, "CHUBBY_CELLS") == 0)
+			table = value;
+		else if (strcmp(name, "XDG_CONFIG_HOME") == 0)
+			directory = value;
+	}
+	d->usual.has_servers = d->servers_variable != nullptr;
+	d->table = cell_files_of(table, directory);
+	return directory != nullptr ? mem_format("%s/%s", directory, SETTINGS_USER_FILE) : nullptr;
+}
+
 void destination_init(struct destination *d, const struct chubby_config *config)
 {
-	*d = (struct destination){.config = config,
-				  .servers = config->servers,
-				  .usual = default_cell_of_environment()};
+	char *own;
+
+	*d = (struct destination){.config = config, .servers = config->servers};
+	own = variables_read(d);
 	d->cell = config->cell != NULL ? config->cell : d->usual.name;
 	if (!is_given(d->servers) && !d->usual.has_servers && !is_given(d->cell) &&
 	    !is_given(d->usual.name)) {
-		char *own = ini_user_file(SETTINGS_USER_FILE);
-
 		if (own != NULL)
 			file_add(d, own, &d->files[0]);
-		free(own);
 		file_add(d, SETTINGS_SYSTEM_FILE, &d->files[1]);
 	}
+	free(own);
+	if (d->variables != nullptr && !is_given(d->servers))
+		d->servers = d->servers_variable != nullptr ? d->servers_variable : DEFAULT_SERVERS;
 	if (!is_given(d->cell))
 		d->cell = "local";
 }
@@ -61,6 +99,8 @@ void destination_init(struct destination *d, const struct chubby_config *config)
 void destination_release(struct destination *d)
 {
 	free(d->file_error);
+	free(d->variables);
+	cell_files_release(&d->table);
 	settings_file_release(&d->files[0]);
 	settings_file_release(&d->files[1]);
 }
@@ -72,7 +112,7 @@ enum chubby_code destination_route(const struct destination *d, const char *name
 	enum chubby_code code = CHUBBY_OK;
 
 	if (!cell_route_pinned(&route) && !is_given(d->config->servers))
-		code = cell_route_find(name, d->usual, &route, ret_error);
+		code = cell_route_find_in(&d->table, name, d->usual, &route, ret_error);
 	route.tls_is_overridden |= d->config->tls != NULL;
 	if (code == CHUBBY_OK)
 		*ret_route = route;
@@ -83,7 +123,9 @@ char *destination_tls(const struct destination *d, const struct cell_route *rout
 {
 	const char *wanted = route->tls_is_overridden ? d->config->tls : route->entry.tls;
 
-	if (wanted == NULL && !tls_is_chosen())
+	if (wanted == NULL)
+		wanted = d->tls_variable;
+	if (wanted == NULL && (d->variables != NULL || !tls_is_chosen()))
 		wanted = d->tls_of_file;
-	return tls_choice(wanted);
+	return wanted == NULL && d->variables != NULL ? NULL : tls_choice(wanted);
 }

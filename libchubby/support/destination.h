@@ -17,6 +17,9 @@ struct destination {
 	const char *servers; /* NULL: the default of server_list_parse() */
 	const char *tls_of_file;
 	char *file_error; /* owned; why a file was ignored, or NULL */
+	char *variables;  /* owned; a copy of the setting `environment`, or NULL */
+	const char *servers_variable, *tls_variable; /* from `variables`, or NULL */
+	struct cell_files table;
 	struct default_cell usual;
 	struct settings_file files[2]; /* the user's and the system's */
 };

@@ -8,8 +8,6 @@
 #include "support/error_report.h"
 
 #define DEFAULT_PORT "7401"
-/* The addresses at which `chubbyd dev` listens by default. */
-#define DEFAULT_SERVERS "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403,127.0.0.1:7404,127.0.0.1:7405"
 
 void server_list_release(struct server_list *list)
 {

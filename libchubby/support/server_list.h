@@ -10,6 +10,8 @@
 #include "wire/message.h"
 
 #define SERVER_LIST_MAX 16
+/* The addresses at which `chubbyd dev` listens by default. */
+#define DEFAULT_SERVERS "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403,127.0.0.1:7404,127.0.0.1:7405"
 
 struct server_list {
 	uint32_t count;

@@ -94,6 +94,17 @@ def files_of_the_user(p):
 
 
 @case
+def another_machine(p):
+    """a child that cannot reach the parent's chubby.conf reads its own"""
+    with tempfile.TemporaryDirectory() as own:
+        with tempfile.TemporaryDirectory() as parents:
+            for directory in own, parents:
+                Path(directory, "chubby.conf").write_text(f"servers = {p.berlin.servers}\n")
+            data = pickled({"XDG_CONFIG_HOME": parents})
+        assert in_child(data, {"XDG_CONFIG_HOME": own}) == ["berlin"]
+
+
+@case
 def changed_environment(p):
     """an open session decides, and a worker follows a client that has moved to another cell"""
     with environment(direct(p.berlin)), chubby.Client() as client:
@@ -108,19 +119,16 @@ print(*(cell_of(pickle.loads(each)) for each in clients))""") == ["berlin", "tok
 
 @case
 def shards(p):
-    """shards use the parent's cell, and meanwhile another client is refused, not redirected"""
+    """shards use the parent's cell, while other clients and subprocesses keep the child's"""
     assert in_child(pickled(direct(p.tokyo)), direct(p.berlin), """
 def work(shard):
     print(shard.fence_name.split("/")[2], cell_of(clients[0]))
-    try:
-        print(cell_of(chubby.Client()))
-    except chubby.InvalidArgument as error:
-        print("Shards.run()" in str(error))
+    print(cell_of(chubby.Client()), variables() == before)
     group.leave()
 
 group = clients[0].shards("/ls/local/group", 1)
 group.run(work)
-print(cell_of(chubby.Client()))""") == ["tokyo", "tokyo", "True", "berlin"]
+print(cell_of(chubby.Client()))""") == ["tokyo", "tokyo", "berlin", "True", "berlin"]
 
 
 @case
