@@ -32,7 +32,10 @@ def chubby_cell(request: pytest.FixtureRequest,
             monkeypatch.setenv(name, value)
         # A fork server would give its workers the variables of the test that first used it.
         method = multiprocessing.get_start_method(allow_none=True)
-        if method in (None, "forkserver"):
+        if method is None:  # The test may still call set_start_method(), which works only once.
+            monkeypatch.setattr("multiprocessing.context._default_context._default_context",
+                                multiprocessing.get_context("spawn"))
+        elif method == "forkserver":
             multiprocessing.set_start_method("spawn", force=True)
         yield cell
         multiprocessing.set_start_method(method, force=True)

@@ -30,7 +30,7 @@ def test_options(chubby_cell):
         pass
 """
 WORKERS = """
-import chubby, concurrent.futures, pytest
+import chubby, concurrent.futures, multiprocessing, pytest
 
 def work():
     with chubby.Client() as client, client.lock("/ls/local/job") as hold:
@@ -41,6 +41,9 @@ def work():
 def test_worker(chubby_cell, name):
     with concurrent.futures.ProcessPoolExecutor(1) as pool:
         assert pool.submit(work).result() == f"/ls/{name}/job"
+
+def test_own_method(chubby_cell):
+    multiprocessing.set_start_method("fork")
 """
 KILLED = """
 import chubby.testing, os, threading
@@ -88,7 +91,7 @@ def workers():
     """the workers of multiprocessing reach the cell of their own test"""
     with tempfile.TemporaryDirectory() as room:
         said = pytest(room, WORKERS)
-        assert "2 passed" in said, said
+        assert "3 passed" in said, said
 
 
 @case
