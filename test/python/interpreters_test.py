@@ -1,4 +1,5 @@
 """The package in threads that inherit their context, and in subinterpreters."""
+import importlib.util
 import subprocess
 import sys
 
@@ -17,10 +18,11 @@ client, where, pool = chubby.Client(), sys.argv[1], ThreadPoolExecutor(1)
 """
 
 
-def run(source):
+def run(source, first=""):
     """The option is the default of free-threaded Python."""
-    r = subprocess.run([sys.executable, "-X", "thread_inherit_context=1", "-c", START + source,
-                        path()], capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    r = subprocess.run([sys.executable, "-X", "thread_inherit_context=1", "-c",
+                        first + START + source, path()],
+                       capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     assert r.returncode == 0, (r.returncode, r.stderr)
 
 
@@ -33,6 +35,19 @@ for _ in range(3):
     with lock as hold:
         assert pool.submit(lambda: (lock.is_held, lock.token)).result() == (True, hold.token)
 """)
+
+
+@case
+def pool_of_eventlet():
+    """the threads of eventlet's pool do not keep the hold either"""
+    if importlib.util.find_spec("eventlet") is None:
+        raise cases.Skipped("eventlet is not installed")
+    run("""
+lock = client.lock(where)
+for _ in range(2):
+    with lock as hold:
+        assert eventlet.tpool.execute(lambda: lock.token) == hold.token
+""", first="import eventlet.tpool; eventlet.monkey_patch()")
 
 
 @case

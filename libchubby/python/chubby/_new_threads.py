@@ -27,3 +27,6 @@ def _without_holds(start: Callable[[threading.Thread], None]) -> Callable[[threa
 
 if sys.flags.thread_inherit_context:
     setattr(threading.Thread, "start", _without_holds(threading.Thread.start))
+    if "eventlet.patcher" in sys.modules:  # Its thread pool uses a second copy of the module.
+        _native = sys.modules["eventlet.patcher"].original("threading").Thread
+        _native.start = _without_holds(_native.start)
