@@ -27,6 +27,7 @@ import java.util.concurrent.locks.Lock;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.BeansException;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
@@ -34,6 +35,7 @@ import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.boot.health.actuate.endpoint.HealthEndpoint;
 import org.springframework.boot.health.actuate.endpoint.IndicatedHealthDescriptor;
+import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.boot.health.contributor.Status;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
@@ -106,6 +108,15 @@ class AutoConfigurationTest {
         try (var context = start(Full.class)) {
             assertEquals(Status.UP, health(context).getStatus());
             assertEquals("CONNECTED", health(context).getDetails().get("connection"));
+        }
+    }
+
+    @Test
+    void anAspectCanProxyTheIndicator() {
+        try (var context = start(Full.class)) {
+            var proxies = new ProxyFactory(context.getBean("chubbyHealthIndicator"));
+            proxies.setProxyTargetClass(true);
+            assertEquals(Status.UP, ((HealthIndicator) proxies.getProxy()).health().getStatus());
         }
     }
 
