@@ -59,6 +59,8 @@ def describe(built, header):
             raise RuntimeError(f"abidw: status {r.returncode}: {r.stderr}{r.stdout}")
         with open(out, encoding="utf-8") as f:
             text = f.read()
+    # The type of an array's index depends on the compiler.
+    text = re.sub(r"(<subrange [^>]*) type-id='[^']*'", r"\1", text)
     # Sources are named relative to the directory of the build.
     return re.sub(r"path='[^']*?([^'/]*)'", r"path='\1'", text)
 
