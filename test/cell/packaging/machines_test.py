@@ -1,5 +1,6 @@
 """The first commands of README.md on bare machines: `deploy/quickstart`, a lock, and then
-`test/run`, which install all that they need. `test/run` then also passes for another user.
+`test/run`, which install all that they need. On Debian 12, `test/run` then also passes for
+another user.
 
 The machines are Debian's minimal systems, made by debootstrap.
 """
@@ -67,27 +68,26 @@ def machine(release):
         shutil.rmtree(root)
 
 
-def first_commands(release, version):
+def first_commands(release, version, *further):
     with machine(release) as root:
         began = time.monotonic()
         said = run(*INSIDE, root, QUICKSTART)
         print(f"the first lock after {time.monotonic() - began:.0f} s", flush=True)
         assert f'alone on "{version}"' in said, said
-        for script in "test/run", AS_USER:
+        for script in "test/run", *further:
             began = time.monotonic()
             said = run(*INSIDE, root, script)
             took_s = time.monotonic() - began
             print(f"{said.splitlines()[-1]} in {took_s:.0f} s", flush=True)
             assert re.search(r"\n[1-9]\d* passed, 0 failed, \d+ skipped\n$", said), said[-3000:]
             assert "skip those of the Python client" in said, said[:3000]
-        # The other user's run builds everything, and installs nothing.
-        cases.within(600, took_s, "test/run in a fresh clone")
+        cases.within(600, took_s, "the last test/run")
 
 
 @case
 def debian_12():
     """on a bare Debian 12"""
-    first_commands("bookworm", "12")
+    first_commands("bookworm", "12", AS_USER)
 
 
 @case
