@@ -46,9 +46,10 @@ print(subprocess.check_output(["chubbyd", "version", "--verbose"], text=True))
 def artifacts():
     cases.needs_root("change the root directory")
     cases.needs("micromamba")
+    env = os.environ  # Both scripts need micromamba.
     with tempfile.TemporaryDirectory(prefix="chubby-portable-") as room:
-        yield (room, ARCHIVE or run(f"{TOP}/deploy/archive", "--out", room).strip(),
-               WHEEL or run(f"{TOP}/deploy/wheel", "--out", room).strip())
+        yield (room, ARCHIVE or run(f"{TOP}/deploy/archive", "--out", room, env=env).strip(),
+               WHEEL or run(f"{TOP}/deploy/wheel", "--out", room, env=env).strip())
 
 
 def python_root(root):
