@@ -126,7 +126,7 @@ def removed_ca():
         assert opened <= 2 * len(c.first_machines()), f"{opened} handshakes"
 
 
-@cases.nightly_case
+@cases.long_case
 def forgotten_standbys():
     """holders keep their locks if a firewall has forgotten their standby connections when the
     master fails"""

@@ -11,4 +11,8 @@ alias_target('fleet-programs', fleet_holder, fleet_group, fleet_bystander)
 if not sanitized
   test('fleet', python, args: cell_run + files('fleet_test.py'), suite: ['cell', 'gate', 'alone'],
     timeout: 600, env: cell_env, depends: [chubbyd_exe, chubby_exe, fleet_holder])
+  # Its relay carries 650 connections in Python threads, which needs both processors.
+  test('fleet-firewall', python, args: cell_run + files('fleet_test.py') + ['forgotten_standbys'],
+    suite: ['cell', 'soak-scale', 'alone'], timeout: 300, env: cell_env,
+    depends: [chubbyd_exe, chubby_exe, fleet_holder])
 endif
