@@ -55,7 +55,7 @@ def artifacts():
 def python_root(root):
     """Copies this Python and the libraries that it loads. The root has no shell."""
     python = os.path.realpath(sys.executable)
-    library = os.path.dirname(os.__file__)
+    library = os.path.dirname(os.path.realpath(os.__file__))
     shutil.copytree(library, root + library,
                     ignore=shutil.ignore_patterns("test", "__pycache__", "site-packages"))
     loaded = run("ldd", python, *glob.glob(f"{library}/lib-dynload/*.so")).split()
