@@ -6,13 +6,13 @@
  */
 #include "fence.h"
 
-#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/os/directory.h"
 
 #define READINGS_MAX 3
 
@@ -53,11 +53,11 @@ static bool same_path(const char *a, const char *b)
 /* Tells whether the path names a file in an existing directory other than the root. */
 static bool has_directory(const char *path)
 {
-	char *copy = mem_strdup(path);
+	char *directory = directory_of(path);
 	struct stat found, root;
-	const bool exists = stat(dirname(copy), &found) == 0 && S_ISDIR(found.st_mode);
+	const bool exists = stat(directory, &found) == 0 && S_ISDIR(found.st_mode);
 
-	free(copy);
+	free(directory);
 	return exists && stat("/", &root) == 0 &&
 	       (found.st_dev != root.st_dev || found.st_ino != root.st_ino);
 }
