@@ -33,7 +33,7 @@ grpcio|python3-grpcio|has_module grpc|the Python package grpcio"
 ENVIRONMENT=${XDG_DATA_HOME:-${HOME:-/root}/.local/share}/chubby/environment
 ENVIRONMENT_PACKAGES=('python>=3.11' meson ninja pkgconf protobuf "$CONDA_GRPC" libnghttp2 openssl
 	libsodium xxhash jansson 'sqlite>=3.40' libmicrohttpd cmocka jq)
-ENVIRONMENT_COMPILER=gcc=16
+ENVIRONMENT_COMPILER=(binutils gcc=16)
 
 # The options for a new build directory. dependencies_ensure completes these three variables.
 MESON_OPTIONS=(-Ddebug_variables=false)
@@ -124,7 +124,7 @@ environment_is_complete()
 {
 	local wanted=${ENVIRONMENT_PACKAGES[*]}
 
-	grep -qsxF -e "$wanted" -e "$wanted $ENVIRONMENT_COMPILER" "$ENVIRONMENT/.complete"
+	grep -qsxF -e "$wanted" -e "$wanted ${ENVIRONMENT_COMPILER[*]}" "$ENVIRONMENT/.complete"
 }
 
 # All checkouts of a user share the environment, so only one process may create it at a time.
@@ -175,7 +175,7 @@ dependencies_ensure() # BUILD LEVEL MAY_INSTALL
 	esac
 	export PATH="$PATH:/usr/sbin:/sbin"
 	if ! use_compiler && [ -z "${CC-}" ]; then
-		packages+=("$PACKAGE_COMPILER") ENVIRONMENT_PACKAGES+=("$ENVIRONMENT_COMPILER")
+		packages+=("$PACKAGE_COMPILER") ENVIRONMENT_PACKAGES+=("${ENVIRONMENT_COMPILER[@]}")
 	fi
 	if build_uses_environment "$build" && environment_is_complete; then
 		use_environment
